@@ -129,6 +129,20 @@ async fn dial(context: Arc<ActorContext>, agent: TenantKey<AgentId>, changed: Ar
         let permit = context.dials.acquire().await;
         applied.mark_unchanged();
         let campaigns = context.state.read().dialable_campaigns(&agent);
+        let held_until = campaigns
+            .iter()
+            .map(|name| {
+                context
+                    .state
+                    .read()
+                    .campaign_held_until(&(agent.0.clone(), name.clone()))
+            })
+            .min();
+        if let Some(wait_ms @ 1..) = held_until.map(|until| until.since(effects.now())) {
+            drop(permit);
+            sleep(Duration::from_millis(wait_ms).min(DIAL_RETRY)).await;
+            continue;
+        }
         let due = match campaigns.is_empty() {
             true => None,
             false => effects.next_task_due(agent.clone(), campaigns).await,
@@ -162,6 +176,7 @@ async fn dial(context: Arc<ActorContext>, agent: TenantKey<AgentId>, changed: Ar
         drop(permit);
         sleep(DIAL_INTERVAL).await;
         let retry = match reply {
+            Ok(Reply::Refused(Rejection::DialHeld(_))) => continue,
             Ok(Reply::Refused(Rejection::Conflict(_))) => DIAL_RETRY_BLOCKED,
             Ok(Reply::Refused(_)) => DIAL_RETRY,
             Ok(_) | Err(_) => continue,

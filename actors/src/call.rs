@@ -220,6 +220,7 @@ impl CallState {
                     self.handle_ivr_dtmf(leg, key, myself);
                 }
             }
+            LegEvent::Carrier(response) => self.outbox.push(Observation::Carrier { leg, response }),
             LegEvent::Amd(result) => self.outbox.push(Observation::Amd { leg, result }),
             LegEvent::Bot(prompt, report) => self.outbox.push(Observation::Bot {
                 leg,

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use strowger_core::ids::{CallId, LegId};
+use strowger_core::ivr::flow::bot::BotStatus;
 use strowger_core::state::command::{Command, DelayedObservation, Observation};
 use tokio::time::Instant;
 
@@ -40,6 +41,8 @@ impl Outbox {
                 report: last,
             }) = waiting.map(|one| &mut one.observation)
             && (leg, prompt) == (last_leg, last_prompt)
+// A failure must not hide that the bot had responded.
+&& !matches!(report.status, BotStatus::Failed(_))
         {
             last.data.append(&mut report.data);
             last.status = report.status.clone();

@@ -43,6 +43,8 @@ pub enum LegEvent {
     },
     /// Answering-machine detection has a result.
     Amd(strowger_core::amd::AmdResult),
+    /// The carrier has responded to an automatic call.
+    Carrier(strowger_core::breaker::dial::CarrierResponse),
     /// News of the voice bot at the step with this prompt number.
     Bot(u32, strowger_core::ivr::flow::bot::BotReport),
     /// The leg is over: the far end ended it, it failed, or we ended it and that is complete.

@@ -3,14 +3,17 @@
 pub mod health;
 
 use std::net::IpAddr;
+use std::time::Duration;
 
 use strowger_core::ids::TrunkName;
 use strowger_core::site::Account;
 use strowger_core::state::{State, TenantKey};
+use strowger_core::time::TimeMs;
+use strowger_core::trunk::TrunkReachability;
 use tokio::time::Instant;
 
 use self::health::Health;
-use crate::context::{CancellationToken, Mode};
+use crate::context::{Alarm, CancellationToken, Mode};
 use crate::entity::{AlarmSlot, Entity, EntityActor, Job, Scope};
 use crate::hint::Hint;
 use crate::probe::{Probes, Target};
@@ -78,6 +81,19 @@ impl Trunk {
         }
     }
 
+    /// The alarm of an open breaker, and when it expires for want of probes. A trunk that is down has its own.
+    fn outage_alarm(&self, state: &State, now: TimeMs) -> Option<(Alarm, Instant)> {
+        let open = state.trunk_outage(&self.key)?;
+        let left =
+            health::REJECTION_TTL.checked_sub(Duration::from_millis(now.since(open.probe_at)))?;
+        let text = format!(
+            "{}; campaigns, callbacks and faxes avoid it until a probe succeeds",
+            open.reason
+        );
+        (state.trunk_reachability(&self.key) != TrunkReachability::Down)
+            .then(|| (Alarm::TrunkRejects(text), Instant::now() + left))
+    }
+
     fn register(&mut self, scope: &Scope, state: &State, plan: Option<Registration>) {
         if let Some(current) = &self.registering {
             if current.plan.is_obsolete(state) {
@@ -113,6 +129,7 @@ impl Entity for Trunk {
     }
 
     fn reconcile(&mut self, scope: &Scope) -> Option<Instant> {
+        let now = scope.context.effects.now();
         let state = scope.context.state.read();
         self.register(scope, &state, Registration::plan(&state, &self.key));
         if scope.context.mode == Mode::Emergency {
@@ -126,11 +143,15 @@ impl Entity for Trunk {
             destinations.map(|to| Target::Destination(self.key.clone(), to.what.clone())),
         );
         let expiry = self.health.expire(Instant::now());
-        self.rejection_alarm
-            .set(scope, name.as_str(), self.health.rejection_alarm());
+        let (outage, stale_at) = self.outage_alarm(&state, now).unzip();
+        self.rejection_alarm.set(
+            scope,
+            name.as_str(),
+            outage.or(self.health.rejection_alarm()),
+        );
         let quality = self.health.quality_alarm(self.quality_alarm.is_raised());
         self.quality_alarm.set(scope, name.as_str(), quality);
-        expiry
+        expiry.into_iter().chain(stale_at).min()
     }
 
     fn retire(&mut self, scope: &Scope) -> bool {

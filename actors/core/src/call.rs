@@ -31,6 +31,7 @@ use crate::acd::monitoring::CallMonitor;
 use crate::acd::outage::OutageEncounter;
 use crate::acd::survey::Survey;
 use crate::acd::wait_reason::WaitReason;
+use crate::breaker::dial::AutoDial;
 use crate::call::quality::LegQuality;
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::segment::Segment;
@@ -583,6 +584,12 @@ pub struct CallRow {
     /// The agents besides `agent` who are talking with the customer; at most one for each live leg.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub receivers: Vec<ReceivingAgent>,
+    /// Set for a campaign call, callback or fax over a trunk.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub auto_dial: Option<Box<AutoDial>>,
+    /// Since when it has been waiting for `cps_out`.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub paced_since: Option<TimeMs>,
 }
 
 impl CallRow {

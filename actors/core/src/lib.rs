@@ -8,6 +8,7 @@
 
 pub mod acd;
 pub mod attribution;
+pub mod breaker;
 pub mod call;
 pub mod clients;
 pub mod cluster;

@@ -1,5 +1,6 @@
 //! Every limit of this crate, with its reason and what happens when it is reached.
 
+mod breakers;
 mod campaigns;
 mod clients;
 mod conversations;
@@ -10,6 +11,7 @@ mod pbx;
 mod quality;
 mod targets;
 
+pub use self::breakers::*;
 pub use self::campaigns::*;
 pub use self::clients::*;
 pub use self::conversations::*;

@@ -7,6 +7,7 @@ use strowger_core::ids::{AgentId, CampaignName, QueueName};
 use strowger_core::site::DiallingMode;
 use strowger_core::state::command::{Command, CrmChange, PacingPlan, Rejection, Reply, TaskChange};
 use strowger_core::state::{State, TenantKey};
+use strowger_core::time::TimeMs;
 use strowger_types::backoff::Backoff;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -21,6 +22,8 @@ const RETRY: Backoff = Backoff::from_millis(400, 10_000);
 const DEFER_INTERVAL: Duration = Duration::from_millis(50);
 /// So many of them per round, so that other campaigns get their turn.
 const DEFER_COMMANDS: usize = 10;
+/// A trunk's slot that comes before the next tick is awaited, so that ticks do not lower the call rate.
+const SLOT_WAIT_MS: u64 = 450;
 
 /// The campaigns that a queue's actor paces or blends, in the order of the site file.
 pub(super) fn campaigns(
@@ -63,7 +66,8 @@ pub(super) async fn run(
                 pacer.blend(&context, &queue).await;
                 pacer.pace(&context).await;
             }
-            is_active |= pacer.is_dialling(&context.state.read());
+            let now = context.effects.now();
+            is_active |= pacer.is_dialling(&context.state.read(), now);
         }
         if !is_active {
             let next_entry = async {
@@ -83,11 +87,14 @@ struct Pacer {
 }
 
 impl Pacer {
-    fn is_dialling(&self, state: &State) -> bool {
-        state
-            .campaigns
-            .get(&self.campaign)
-            .is_some_and(|row| row.counts.dialling > 0)
+    fn is_dialling(&self, state: &State, now: TimeMs) -> bool {
+        state.campaigns.get(&self.campaign).is_some_and(|row| {
+            row.counts.dialling > 0
+                || row
+                    .hold
+                    .as_ref()
+                    .is_some_and(|hold| now.since(hold.until) < 1_000)
+        })
     }
 
     async fn blend(&self, context: &ActorContext, queue: &TenantKey<QueueName>) {
@@ -125,6 +132,12 @@ impl Pacer {
 
     async fn pace(&mut self, context: &ActorContext) {
         for _ in 0..DEFER_COMMANDS {
+            let held_until = context.state.read().campaign_held_until(&self.campaign);
+            match held_until.since(context.effects.now()) {
+                0 => {}
+                wait_ms @ 1..=SLOT_WAIT_MS => sleep(Duration::from_millis(wait_ms)).await,
+                _ => return,
+            }
             let now = context.effects.now();
             let plan = context.state.read().plan_pace(&self.campaign, now);
             let Some(plan) = plan else { return };
@@ -142,6 +155,7 @@ impl Pacer {
             }
             match self.propose(context, TaskChange::Pace(plan.clone())).await {
                 Some(Reply::Refused(Rejection::NobodyDue(_))) => sleep(DEFER_INTERVAL).await,
+                Some(Reply::Refused(Rejection::DialHeld(_))) => {}
                 // A plan that started a call never recurs, because it names the call before.
                 Some(_) | None => {
                     self.last = Some((plan, Instant::now(), retries));

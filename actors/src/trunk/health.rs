@@ -13,7 +13,7 @@ use crate::hint::Hint;
 /// Consecutive rejected calls that raise the alarm.
 const REJECTIONS_MAX: usize = 3;
 /// Without further calls, that alarm clears after this time.
-const REJECTION_TTL: Duration = Duration::from_secs(3_600);
+pub(super) const REJECTION_TTL: Duration = Duration::from_secs(3_600);
 /// Nodes report each minute in which they carried calls.
 const QUALITY_TTL: Duration = Duration::from_secs(70);
 /// With fewer legs, a single bad phone would raise the alarm.

@@ -458,7 +458,7 @@ shapes! {
     /// A list of calls that agents make.
     CAMPAIGN: ["CAMPAIGN" "name", "TITLE" "title", "STATE" "state", "DUE" "due",
         "SCHEDULED" "later", "DIALLING" "dialling", "RETRY" "again", "DONE" "done", "DNC" "never", "TOTAL" "all",
-        "REACHED" "reached", "TODAY" "calls_today"],
+        "REACHED" "reached", "TODAY" "calls_today", "BLOCKED BY" "blocked_by"],
         csv ["name" "title" "state" "client" "queue" "pace" "when" "due" "dialling" "again" "left"
             "done" "never" "all" "reached" "calls_today" "calls_per_day" "round" "later"],
         sort_aliases ["LATER" "later", "CALLING" "dialling", "AGAIN" "again", "NEVER" "never", "ALL" "all"];

@@ -81,6 +81,8 @@ tables! {
     Secret = 14, "secret";
     /// Trunks, by tenant and name.
     Trunk = 15, "trunk";
+    /// Circuit breakers of trunks and bots.
+    Breaker = 47, "breaker";
     /// The caller blocklist.
     Blocklist = 16, "blocklist";
     /// Active outage notices.

@@ -35,6 +35,12 @@ pub struct Trunk {
     pub releasing: u64,
     /// Limit on calls per second; 0 for unlimited.
     pub cps: u64,
+    /// Limit on outbound calls per second; 0 for unlimited.
+    #[serde(default)]
+    pub cps_out: u64,
+    /// The failure that holds its circuit breaker open; `null` while the breaker is closed.
+    #[serde(default)]
+    pub breaker: Option<String>,
     /// Channels seized so far.
     pub seized: u64,
     /// Total calls rejected by the channel limit, the CPS limit or the carrier.

@@ -17,13 +17,13 @@ use tokio::time::{Instant, MissedTickBehavior};
 use super::{propose, sites};
 
 /// Shorter than the burst that a round may catch up on.
-const ROUND: Duration = Duration::from_millis(500);
+const ROUND_MS: u64 = 500;
 /// The delay after a round that a limit has stopped.
 const BACKOFF: Duration = Duration::from_secs(3);
 
 pub(super) async fn run(context: &NodeContext) {
     let mut backoff = BTreeMap::<CampaignName, Instant>::new();
-    let mut rounds = tokio::time::interval(ROUND);
+    let mut rounds = tokio::time::interval(Duration::from_millis(ROUND_MS));
     rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         context
@@ -45,6 +45,11 @@ pub(super) async fn run(context: &NodeContext) {
             for name in campaigns {
                 let reply =
                     propose(context, &site.tenant, TaskChange::Agentless(name.clone())).await;
+                if let Some(Reply::Refused(Rejection::DialHeld(hold))) = &reply {
+                    // Shifts the rounds so that one falls just after the trunk's next slot.
+                    let wait_ms = hold.until.since(context.now()) % ROUND_MS;
+                    rounds.reset_after(Duration::from_millis(wait_ms + 5));
+                }
                 if let Some(Reply::Refused(Rejection::Conflict(_))) = reply {
                     backoff.insert(name, Instant::now() + BACKOFF);
                 }

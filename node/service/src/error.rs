@@ -90,6 +90,10 @@ impl ApiError {
                     next,
                 ))
             }
+            Rejection::DialHeld(_) => {
+                let next = "try again shortly; the task stays on the call list";
+                Self(OperatorError::new(code::REFUSED, refusal.to_string(), next))
+            }
             Rejection::CallersWait(_) => {
                 let next =
                     "end wrap-up to take the next inbound call; the task stays on the call list";

@@ -73,7 +73,7 @@ const SERVER: &[StreamKey] = &[
         "timeout_s",
         "3",
         1..=60,
-        "timeout of the handshake, a write or a ping",
+        "timeout of the handshake; a write or a ping gets four times as long",
         |spec| &mut spec.timeout_ms,
     )
     .since(2),
@@ -106,7 +106,7 @@ const SESSION: &[StreamKey] = &[
         "first_audio_s",
         "5",
         0..=60,
-        "timeout of the bot's first audio; 0 if the caller speaks first",
+        "timeout of the bot's first audio, not counting the caller's speech; 0 = none",
         |spec| &mut spec.first_audio_ms,
     )
     .since(2),

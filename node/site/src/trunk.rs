@@ -58,6 +58,13 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         "maximum calls per second, inbound and outbound combined; 0 = no limit",
         |trunk| &mut trunk.cps,
     ).since(1),
+    TrunkKey::number(
+        "cps_out",
+        "5",
+        0..=limits::TRUNK_CPS_MAX,
+        "[outbound calls per second](../operators/carrier-outages.md#outbound-call-rate) across the cluster; further ones wait; 0 = no limit",
+        |trunk| &mut trunk.cps_out,
+    ).since(3),
     TrunkKey::seconds(
         "failover_s",
         "3",

@@ -184,3 +184,12 @@ pub const BOT_OUTPUTS: usize = 16_384;
 
 /// DTMF digits that wait for a bot's connection; further ones are dropped.
 pub const BOT_DIGITS: usize = 256;
+
+/// The mean µ-law magnitude above which a frame counts as speech: about -40 dBFS.
+pub const BOT_SPEECH_LEVEL: usize = 24;
+
+/// Speech extends `first_audio_s` to at most this multiple, since it may be noise.
+pub const BOT_SPEECH_FACTOR: u64 = 5;
+
+/// A write or ping may take this multiple of `timeout_s`: simple bots stop reading during a lookup.
+pub const STREAM_STALL_FACTOR: u32 = 4;

@@ -55,6 +55,7 @@ pub(crate) fn start(shared: &Arc<Shared>, wakes: &WakeHub, name_servers: Vec<Soc
     shared.spawn("prompts", playback::run);
     shared.spawn_woken("fax-check", wakes, crate::fax::check::run);
     shared.spawn_woken("stream-alarms", wakes, crate::streams::expire_alarms);
+    shared.spawn_woken("bot-probes", wakes, crate::streams::probe::run);
     shared.spawn("host-status", host_status::run);
     shared.spawn("rtp-timeout", rtp_timeout::run);
     shared.spawn("caller-probes", legs::watch_callers);

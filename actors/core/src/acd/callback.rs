@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::saved_position::redial_number;
 use super::waiting_line::WaitingLine;
+use crate::breaker::dial::Refunds;
 use crate::call::data::CallData;
 use crate::call::{Caller, SkippedAgent};
 use crate::ids::{AgentId, CallId, CustomerId, QueueName, RecordingId, TenantId};
@@ -123,6 +124,9 @@ pub struct CallbackRow {
     /// It was offered in outage mode, so its queue needs no callback settings.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub from_outage: bool,
+    /// Its calls that cost no attempt.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub refunds: Refunds,
 }
 
 /// The owner of a callback: tenant, queue, whether the caller has proved an extension, and the

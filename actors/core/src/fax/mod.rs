@@ -27,6 +27,8 @@ pub mod header {
     pub const DIAL: &str = "dial";
     /// Outbound: attempts that were answered and then failed.
     pub const FAILURES: &str = "failures";
+    /// Outbound: its calls that cost no attempt, as first call, count, strikes and calls that rang.
+    pub const REFUNDS: &str = "refunds";
     /// Outbound: present if an attempt left no result.
     pub const UNCONFIRMED: &str = "unconfirmed";
 }

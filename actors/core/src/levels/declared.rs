@@ -7,6 +7,10 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("AccountRow.is_rewound", 3),
     ("Binding.token", 3),
     ("CallArrived.received_at", 3),
+    ("CallbackRow.refunds", 3),
+    ("CampaignRow.hold", 3),
+    ("CallRow.auto_dial", 3),
+    ("CallRow.paced_since", 3),
     ("CallRow.receivers", 3),
     ("CallRow.unconfirmed_since", 3),
     ("CallTask.queue", 3),
@@ -37,6 +41,9 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("ScoreRow.contact", 3),
     ("SiteRow.delegated_routes", 3),
     ("SiteRow.tenures", 3),
+    ("Task.disputed", 3),
+    ("Task.refunds", 3),
+    ("TrunkSpec.cps_out", 3),
     ("UserRow.inviter", 3),
     ("UserRow.is_disabled", 3),
 ];
@@ -74,6 +81,9 @@ variants! {
     crate::acd::monitoring::MonitorMode as Listens { 1: Hears Whispers Joins TakesOver; }
     crate::acd::skill::SkillRule as SkillRule { 1: Anyone AtLeast All Either; }
     crate::acd::wait_reason::WaitReason as Hindrance { 1: NobodyAtWork AllBusy Skills Kept; }
+    crate::breaker::CallProvider as CallProvider { 3: Trunk Bot; }
+    crate::breaker::dial::CarrierResponse as CarrierResponse { 3: Ringing Progress Final; }
+    crate::breaker::dial::HoldCause as HoldCause { 3: Open Paced Full Disabled; }
     crate::call::AckProof as AckProof { 1: Unneeded Awaited Doubted; }
     crate::call::ConfirmationTone as Confirmation { 1: Done Refused; }
     crate::call::DesiredLegState as Desired { 1: Alert Answer End; }
@@ -299,7 +309,7 @@ variants! {
         2: UserAdd UserChange Review SiteRollback LocalCallEnded Block Unblock Shifts OutageStart
            OutageEnd Target SyntheticDay Fax Conversation WebCallback SecretSet DeadLetters Alarms
            AgentLoan Acknowledge RecordingArchived Transcript TrainingCall ArchivePurged;
-        3: ClockStep ConfirmDate;
+        3: BotRecovered ClockStep ConfirmDate;
         3: NodeRepair RestoreHold SipPasswordReset;
     }
     crate::state::command::SyncUpdate as CopyNote { 1: Wanted Failed; }
@@ -314,13 +324,13 @@ variants! {
         1: LegAnswered LegEnded LegHeld Confirmed KeyPressed LegSilent Introduced Referred Dialled
            PinTyped MenuAnswered DigitsTyped SoundKept LegMedia LegHeard SoundMissing;
         2: Amd Bot;
-        3: Admitted;
+        3: Admitted Carrier;
     }
     crate::state::command::RecordingChange as RecordingChange { 1: Review Hold Remove; }
     crate::state::command::Rejection as Refusal {
         1: Unreadable Stale Forgotten NotFound OutOfOrder TooManyContacts Conflict Unauthorized
            NobodyDue CallersWait;
-        3: Quarantined;
+        3: DialHeld NoBotDestination Quarantined;
     }
     crate::state::command::Reply as Reply {
         1: Done Call CallRefused Registered Site Refused Customer Import More Token AdminRenewed

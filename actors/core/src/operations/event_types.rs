@@ -78,6 +78,7 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
     ("callback.given_up", "the callback was abandoned", "call #attempt"),
     ("callback.missed", "the attempt failed", "call #attempt"),
     ("callback.reached", "the customer answered", "call"),
+    ("callback.refunded", "a trunk or node failed, which costs no attempt", "call reason"),
     ("callback.suspended", "the callback was suspended", ""),
     ("callback.taken", "a callback was requested", "queue number message"),
     ("callback.withdrawn", "the callback was cancelled", "queue by call"),

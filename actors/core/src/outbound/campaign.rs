@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::breaker::dial::DialHold;
 use crate::ids::{CampaignName, CustomerId, TenantId};
 use crate::outbound::compliance::DialerState;
 use crate::outbound::response::{ResponseCounts, Throttle};
@@ -115,6 +116,9 @@ pub struct CampaignRow {
     /// Its pacing, if it is agentless.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub throttle: Throttle,
+    /// Why its last call could not start.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub hold: Option<DialHold>,
 }
 
 impl CampaignRow {
@@ -132,6 +136,7 @@ impl CampaignRow {
             round: None,
             responses: ResponseCounts::default(),
             throttle: Throttle::default(),
+            hold: None,
         }
     }
 

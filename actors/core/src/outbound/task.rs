@@ -8,6 +8,7 @@ pub mod keys;
 
 use serde::{Deserialize, Serialize};
 
+use crate::breaker::dial::Refunds;
 use crate::call::Disposition;
 use crate::crm::history::WrittenBy;
 use crate::encoding::decode_row;
@@ -156,6 +157,12 @@ pub struct Task {
     /// Its variant, answers and message.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub response: TaskResponse,
+    /// Its calls that cost no attempt.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub refunds: Refunds,
+    /// Its last call, if that spent an attempt but may have failed by a provider's fault.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub disputed: Option<CallId>,
 }
 
 impl Task {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{IvrTarget, Site};
+use super::{ContentSpec, FlowStep, IvrTarget, Script, Site, Target};
 use crate::call::CallRow;
 use crate::ids::QueueName;
 
@@ -17,7 +17,7 @@ pub struct StreamSpec {
     pub authorities: Option<String>,
     /// Fixed custom parameters.
     pub parameters: BTreeMap<String, String>,
-    /// The timeout of the handshake, a write or a ping.
+    /// The timeout of the handshake. Writes and pings get a multiple of it.
     pub timeout_ms: u64,
     /// Bots: the variables that it may set.
     pub fields: BTreeSet<String>,
@@ -59,6 +59,47 @@ pub struct BotStep {
 }
 
 impl Site {
+    /// True if some campaign's callees can reach this bot.
+    pub(crate) fn is_campaign_bot(&self, bot: &str) -> bool {
+        self.records
+            .campaigns
+            .values()
+            .any(|spec| self.leads_to_bot(&spec.content, bot))
+    }
+
+    /// True if a campaign's flows lead to this bot, directly or through other flows and menus.
+    pub(crate) fn leads_to_bot(&self, content: &ContentSpec, bot: &str) -> bool {
+        let variants = content
+            .variants
+            .iter()
+            .map(|variant| &variant.creative.flow);
+        let flows = variants
+            .chain([&content.creative.flow, &content.amd_flow])
+            .flatten();
+        let mut scripts: Vec<Script> = flows.cloned().map(Script::Flow).collect();
+        let mut visited = 0;
+        while let Some(script) = scripts.get(visited).cloned() {
+            visited += 1;
+            if let Script::Flow(name) = &script
+                && let Some(flow) = self.flows.get(name)
+                && flow
+                    .steps
+                    .iter()
+                    .any(|step| matches!(step, FlowStep::Bot(step) if step.bot == bot))
+            {
+                return true;
+            }
+            for target in self.targets_from(&script) {
+                if let IvrTarget::To(Target::Script(next)) = target
+                    && !scripts.contains(next)
+                {
+                    scripts.push(next.clone());
+                }
+            }
+        }
+        false
+    }
+
     /// The listen-only streams that get a call while it is recorded.
     pub fn streams_of<'a>(
         &'a self,

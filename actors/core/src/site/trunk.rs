@@ -206,6 +206,9 @@ pub struct TrunkSpec {
     pub channels: u32,
     /// Calls that may begin within any second, in both directions; 0 = no limit.
     pub cps: u32,
+    /// Outbound calls that may begin within any second; 0 = no limit.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub cps_out: u32,
     /// How long a destination may say nothing at all before the next one is tried, ms.
     pub failover_ms: u64,
     /// Number shown as the caller's.
@@ -290,6 +293,7 @@ impl Default for TrunkSpec {
             // Those of an E1.
             channels: 30,
             cps: 0,
+            cps_out: 0,
             failover_ms: 3_000,
             caller_id: CallerId::default(),
             forwards_original_caller: false,

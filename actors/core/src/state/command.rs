@@ -18,6 +18,7 @@ pub use self::observation::{DelayedObservation, Observation};
 pub use self::task::{NewOptOut, PacingPlan, TaskBatch, TaskChange, TaskReply};
 pub use self::wrap_up::WrapUpSubmission;
 use crate::acd::outage::OutageRow;
+use crate::breaker::dial::DialHold;
 use crate::call::cdr::CdrRow;
 use crate::call::data::Variables;
 use crate::call::rules::join::OtherLeg;
@@ -453,6 +454,8 @@ pub enum Command {
         /// The node.
         node: NodeId,
     },
+    /// A probe has found this voice bot working, which closes its breaker.
+    BotRecovered(TenantId, String),
 }
 
 /// A command with its author. It is refused if the author's token is not valid any more by the time
@@ -845,4 +848,12 @@ pub enum Rejection {
     /// The command, or a recent one about the same subject, panicked at this log index.
     #[error("quarantined at log index {0}")]
     Quarantined(u64),
+    /// No trunk or bot can take an automatic call now.
+    #[error("{0}")]
+    DialHeld(DialHold),
+    /// A bot's caller cannot be transferred to this destination.
+    #[error(
+        "{0} is not an extension, queue or number of the site, nor in the bot step's `handover`"
+    )]
+    NoBotDestination(String),
 }

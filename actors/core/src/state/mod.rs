@@ -27,6 +27,7 @@ use crate::acd::dispatch::Dispatch;
 use crate::acd::outage::OutageRow;
 use crate::acd::saved_position::SavedPositionRow;
 use crate::acd::waiting_line::WaitingLine;
+use crate::breaker::BreakerRow;
 use crate::call::CallRow;
 use crate::cluster::address::{AddressRow, NodeRow};
 use crate::cluster::meta::MetaRow;
@@ -131,6 +132,8 @@ pub struct State {
     pub(crate) intervals: count::Intervals,
     /// Trunks.
     pub trunks: RowTable<TrunkRow>,
+    /// Circuit breakers of trunks and bots.
+    pub breakers: RowTable<BreakerRow>,
     /// How extensions use the trunks, for those that did.
     pub usage: RowTable<UsageRow>,
     /// Calls, minutes and money that were spent on calls outside, for those who have limits.
@@ -235,7 +238,7 @@ pub struct State {
 impl State {
     /// Every table, in the order in which changes are written. The hash of the state depends on
     /// this order.
-    pub(crate) fn tables(&mut self) -> [&mut dyn StoredTable; 42] {
+    pub(crate) fn tables(&mut self) -> [&mut dyn StoredTable; 43] {
         // Every field is named here, so that none can be forgotten.
         let Self {
             nodes,
@@ -250,6 +253,7 @@ impl State {
             figures,
             intervals,
             trunks,
+            breakers,
             usage,
             spending,
             bills,
@@ -317,6 +321,7 @@ impl State {
             figures,
             intervals,
             trunks,
+            breakers,
             usage,
             spending,
             bills,

@@ -3,6 +3,7 @@
 #![allow(missing_docs, reason = "`contents` and `Table` describe each table")]
 
 use super::{Age, Client, Declaration, Erasure, Key, Period, Retention, Subject};
+use crate::breaker::{BreakerRow, CallProvider};
 use crate::crm::ownership::SubjectIdentity;
 use crate::ids::{Extension, HoursName, Mac, TrunkName};
 use crate::pbx::blocklist::BlockRow;
@@ -29,6 +30,7 @@ register! {
     BLOCKLIST<BlockRow, (String, String)> in blocklist,
     SPENDING<SpendingRow, TenantKey<Payer>> in spending,
     TRUNK<TrunkRow, TenantKey<TrunkName>> in trunks,
+    BREAKER<BreakerRow, TenantKey<CallProvider>> in breakers,
     FAILING<UnreachablePhoneRow, TenantKey<PhoneName>> in failing,
     HOURS<HoursRow, TenantKey<HoursName>> in hours,
 }
@@ -141,6 +143,12 @@ pub const TRUNK: Declaration<TrunkRow, TenantKey<TrunkName>> = Declaration::syst
     Table::Trunk,
     1,
     Key::memory(|row: &TrunkRow| (row.tenant.clone(), row.name.clone())),
+);
+
+pub const BREAKER: Declaration<BreakerRow, TenantKey<CallProvider>> = Declaration::system(
+    Table::Breaker,
+    3,
+    Key::memory(|row: &BreakerRow| (row.tenant.clone(), row.provider.clone())),
 );
 
 pub const FAILING: Declaration<UnreachablePhoneRow, TenantKey<PhoneName>> = Declaration::system(

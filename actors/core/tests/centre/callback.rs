@@ -320,6 +320,7 @@ fn a_place_among_thousands_of_callbacks_is_found_at_once() {
         has_talked: false,
         data: Default::default(),
         from_outage: false,
+        refunds: Default::default(),
     };
     let rows: BTreeMap<u64, CallbackRow> = (1..=10_000).map(|n| (n, row(n))).collect();
     let index = CallbackIndex::from_rows(rows.values());

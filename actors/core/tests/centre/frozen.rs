@@ -107,6 +107,7 @@ fn tables_keep_their_numbers() {
         (13, "blob"),
         (14, "secret"),
         (15, "trunk"),
+        (47, "breaker"),
         (16, "blocklist"),
         (17, "outage"),
         (24, "leftover"),

@@ -87,7 +87,7 @@ fn state(look: &ViewContext<'_>, campaign: &Campaign) -> Cell {
             cell(look.translate("list exhausted")).tone(Tone::Dim)
         }
         ("calling", _) if campaign.blocked_by.is_some() => {
-            cell(look.translate("at a limit")).tone(Tone::Warn)
+            cell(look.translate("held back")).tone(Tone::Warn)
         }
         ("calling", None) => word("calling").tone(Tone::Good),
         ("calling", Some("nobody_at_work")) => cell(look.translate("unstaffed")).tone(Tone::Bad),

@@ -23,7 +23,7 @@ use super::{
 use crate::audio::allowed_hosts::ReturnRoutability;
 use crate::signalling::late_notice;
 use crate::signalling::leg_events::QueuedLegEvent;
-use crate::trunk::{missing_ack, rejections};
+use crate::trunk::{missing_ack, rejections, responses};
 
 /// Takes in the events of SIP legs, for ever.
 pub async fn run(shared: Arc<Shared>, mut reports: Inbox<mpsc::UnboundedReceiver<QueuedLegEvent>>) {
@@ -95,6 +95,7 @@ fn denied(shared: &Shared, leg: LegId) {
 
 fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
     rejections::on_leg_event(shared, leg, &event);
+    responses::on_leg_event(shared, leg, &event);
     if matches!(
         event,
         SipEvent::Acked { .. } | SipEvent::ReinviteAnswered { .. }

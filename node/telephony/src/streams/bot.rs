@@ -60,6 +60,29 @@ pub(crate) fn send_dtmf(shared: &Shared, leg: LegId, key: DtmfDigit) {
         .with_entry(leg, |entry| entry.bot.as_ref()?.try_send(key).ok());
 }
 
+pub(super) fn no_first_audio() -> Failure {
+    (
+        BotFailure::Timeout,
+        "no audio within `first_audio_s`".to_owned(),
+    )
+}
+
+pub(super) fn closed_unheard() -> Failure {
+    (
+        BotFailure::Disconnected,
+        "closed the connection before sending any audio".to_owned(),
+    )
+}
+
+/// Energy-based VAD on µ-law, whose inverted low bits are a logarithmic magnitude.
+fn is_speech(frame: &[u8]) -> bool {
+    let level: usize = frame
+        .iter()
+        .map(|sample| usize::from(!*sample & 0x7F))
+        .sum();
+    level > frame.len() * limits::BOT_SPEECH_LEVEL
+}
+
 struct Session {
     stream: Stream,
     leg: LegId,
@@ -78,6 +101,10 @@ struct Session {
     is_drained: bool,
     started: Instant,
     played_at: Instant,
+    /// Advances while the caller speaks, which stops the `first_audio_s` timer.
+    awaited_since: Instant,
+    /// The caller has spoken since the last check.
+    has_speech: bool,
 }
 
 impl Session {
@@ -129,6 +156,8 @@ impl Session {
             is_drained: false,
             started: now,
             played_at: now,
+            awaited_since: now,
+            has_speech: false,
         })
     }
 
@@ -173,6 +202,9 @@ impl Session {
             tokio::select! {
                 message = connection.receive() => {
                     let Some(message) = message? else {
+                        if !self.is_active && self.data.is_empty() && !self.has_left() {
+                            return Err(closed_unheard());
+                        }
                         self.finish(BotStatus::Completed);
                         break;
                     };
@@ -184,6 +216,7 @@ impl Session {
                     Some(Output::Audio(frame)) => {
                         connection.send(|writer| writer.media("inbound", frames, &frame)).await?;
                         frames += 1;
+                        self.has_speech |= !self.is_active && is_speech(&frame);
                     }
                     Some(Output::Mark(name)) => connection.send(|writer| writer.mark(&name)).await?,
                     Some(Output::Drained) => self.is_drained = true,
@@ -277,9 +310,18 @@ impl Session {
         let spec = &self.stream.spec;
         let exceeds =
             |since: Instant, ms: u64| ms > 0 && since.elapsed() >= Duration::from_millis(ms);
-        let (kind, reason) = if !self.is_active && exceeds(self.started, spec.first_audio_ms) {
-            (BotFailure::Timeout, "no audio within `first_audio_s`")
-        } else if exceeds(self.played_at, spec.idle_ms) {
+        if std::mem::take(&mut self.has_speech) {
+            self.awaited_since += limits::STREAM_CHECK;
+        }
+        let is_overdue = exceeds(self.awaited_since, spec.first_audio_ms)
+            || exceeds(
+                self.started,
+                spec.first_audio_ms * limits::BOT_SPEECH_FACTOR,
+            );
+        if !self.is_active && is_overdue {
+            return Err(no_first_audio());
+        }
+        let (kind, reason) = if exceeds(self.played_at, spec.idle_ms) {
             (BotFailure::Idle, "no audio for `idle_s`")
         } else if exceeds(self.started, spec.max_ms) {
             (BotFailure::MaxDuration, "the session reached `max_s`")

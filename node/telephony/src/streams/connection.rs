@@ -60,7 +60,11 @@ impl Connection {
 
     /// A broken connection is left for `receive` to report, after the server's last messages.
     async fn write(&mut self, message: Message) -> Result<(), Failure> {
-        let written = timeout(self.timeout, self.socket.send(message)).await;
+        let written = timeout(
+            self.timeout * limits::STREAM_STALL_FACTOR,
+            self.socket.send(message),
+        )
+        .await;
         written.map(drop).map_err(|_| {
             (
                 BotFailure::Timeout,
@@ -95,7 +99,7 @@ impl Connection {
     /// Pings a quiet server. The ping queues behind our audio, so it also detects a slow reader.
     pub(super) async fn keep_alive(&mut self) -> Result<(), Failure> {
         match self.pinged_at {
-            Some(at) if at.elapsed() >= self.timeout => Err((
+            Some(at) if at.elapsed() >= self.timeout * limits::STREAM_STALL_FACTOR => Err((
                 BotFailure::Timeout,
                 "ping timed out (`timeout_s`)".to_owned(),
             )),

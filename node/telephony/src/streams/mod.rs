@@ -6,6 +6,7 @@ pub(crate) mod bot;
 mod connection;
 mod dial;
 pub(crate) mod listen;
+pub(crate) mod probe;
 pub mod protocol;
 
 use std::collections::BTreeMap;
@@ -105,12 +106,14 @@ impl Stream {
     }
 
     fn clear_alarm(&self) {
-        let mut alarms = self.shared.streams.alarms.lock();
-        if alarms.remove(&self.integration).is_some() {
-            self.shared
-                .conditions
-                .clear(code::STREAM_FAILED, &self.integration);
-        }
+        clear_alarm(&self.shared, &self.integration);
+    }
+}
+
+fn clear_alarm(shared: &Shared, integration: &str) {
+    let mut alarms = shared.streams.alarms.lock();
+    if alarms.remove(integration).is_some() {
+        shared.conditions.clear(code::STREAM_FAILED, integration);
     }
 }
 

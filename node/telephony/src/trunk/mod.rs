@@ -6,6 +6,7 @@ pub mod dns;
 pub mod missing_ack;
 pub mod registration;
 pub mod rejections;
+pub(crate) mod responses;
 pub mod route_check;
 pub mod routing;
 pub mod tls;

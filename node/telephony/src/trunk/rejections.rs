@@ -24,7 +24,7 @@ use strowger_platform::fault::code;
 use strowger_sip::leg::LegEvent;
 use strowger_sip::transport::UNDELIVERED;
 
-use super::carrier;
+use super::{carrier, responses};
 use crate::Shared;
 use crate::audio::session::Offer;
 use crate::audio::srtp_policy::is_encrypted_only;
@@ -304,7 +304,9 @@ pub fn on_leg_event(shared: &Shared, leg: LegId, event: &LegEvent) {
     if let Some(phone) = phone.filter(|_| refusal.is_none()) {
         refusals.phone_takes(&shared.conditions, &phone, Way::To);
     }
-    if let Some(trunk) = trunk {
+    // The breaker judges the rejections of automatic calls, since it can tell a bad number from an outage.
+    if let Some(trunk) = trunk.filter(|_| refusal.is_none() || !responses::is_automatic(shared, id))
+    {
         let rejected = |response: String| Hint::CallRejected(id, response.trim_end().to_owned());
         shared.send_hint(
             ActorId::Trunk(trunk),

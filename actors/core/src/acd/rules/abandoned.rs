@@ -207,6 +207,7 @@ impl State {
             has_talked: false,
             data: Default::default(),
             from_outage: false,
+            refunds: Default::default(),
         });
         self.index_callback(id);
         Ok(())

@@ -12,6 +12,7 @@ use crate::acd::dispatch::{AgentSearch, Dispatch, RoutingRequest};
 use crate::acd::outage;
 use crate::acd::saved_position::redial_number;
 use crate::acd::stages::callback_dial::Anchor;
+use crate::breaker::dial::{Refund, Refunds};
 use crate::call::{CallRow, Caller, Disposition, SkippedAgent};
 use crate::ids::{AgentId, CallId, MailboxName, QueueName, RecordingId, TenantId};
 use crate::limits;
@@ -34,15 +35,19 @@ impl State {
         let Some(row) = row else {
             return call.to.clone();
         };
+        self.callback_number(site, row, &call.from)
+    }
+
+    pub(crate) fn callback_number(&self, site: &Site, row: &CallbackRow, from: &Caller) -> String {
         let rule = site.queues.get(&row.queue);
         let rule = rule.and_then(|spec| spec.treatment.callback.as_ref());
         let is_found = rule.map_or(row.from_outage, |rule| rule.prefix.is_empty());
-        let found = is_found.then(|| self.callback_dial_string(&call.tenant, &call.from));
+        let found = is_found.then(|| self.callback_dial_string(&row.tenant, from));
         if let Some(found) = found.flatten() {
             return found;
         }
         let prefix = rule.map_or("", |rule| rule.prefix.as_str());
-        format!("{prefix}{}", call.from.number)
+        format!("{prefix}{}", from.number)
     }
 
     /// True when a caller can be called back: the caller has proved an extension, or came over a
@@ -183,7 +188,10 @@ impl State {
 
     /// Nothing can be done for a callback now: it is looked at again soon.
     pub(crate) fn back_off_callback(&mut self, origin: CallId) {
-        let until = self.meta.now.plus(limits::UNREACHABLE_MS);
+        self.rest_callback(origin, self.meta.now.plus(limits::UNREACHABLE_MS));
+    }
+
+    pub(crate) fn rest_callback(&mut self, origin: CallId, until: TimeMs) {
         if let Some(row) = self.callbacks.get_mut(&origin) {
             row.state = CallbackState::Resting { until };
             self.set_deadline(until, Deadline::Callback(origin));
@@ -250,7 +258,7 @@ impl State {
         &mut self,
         id: CallId,
         origin: Option<CallId>,
-        how: Disposition,
+        (how, refund): (Disposition, Option<Refund>),
     ) {
         let Some(row) = origin
             .and_then(|origin| self.callbacks.get(&origin))
@@ -273,6 +281,17 @@ impl State {
         let spec = self.queue_spec(&(row.tenant.clone(), row.queue.clone()));
         let fallback = row.from_outage.then(outage::default_callback);
         let rule = spec.and_then(|spec| spec.treatment.callback.as_ref().or(fallback.as_ref()));
+        if let Some(refund) = refund.filter(|_| rule.is_some()) {
+            if let Some(kept) = self.callbacks.get_mut(&row.id) {
+                (kept.attempts, kept.refunds) = (row.attempts.saturating_sub(1), refund.refunds);
+            }
+            let fields = [
+                ("call", Value::from(id.to_string())),
+                ("reason", refund.reason.into()),
+            ];
+            self.event("callback.refunded", row.id, fields);
+            return self.rest_callback(row.id, self.meta.now.plus(refund.delay_ms));
+        }
         // If the customer has left another message meanwhile, the attempts begin anew for that.
         let has_message = self.unheard_voicemail(&row).is_some();
         let attempts = if has_message { 0 } else { row.attempts };
@@ -287,7 +306,7 @@ impl State {
                 self.event("callback.missed", row.id, fields);
                 if let Some(kept) = self.callbacks.get_mut(&row.id) {
                     kept.state = CallbackState::Resting { until };
-                    kept.attempts = attempts;
+                    (kept.attempts, kept.refunds) = (attempts, Refunds::default());
                 }
                 self.set_deadline(until, Deadline::Callback(row.id));
                 self.index_callback(row.id);

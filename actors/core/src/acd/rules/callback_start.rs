@@ -53,6 +53,7 @@ impl State {
             has_talked: false,
             data: call.data.clone(),
             from_outage: false,
+            refunds: Default::default(),
         };
         // A caller who asks twice is called once, at the place of the first request.
         let stands = self.callback_of_caller(&row.tenant, &row.queue, &row.from);
@@ -103,6 +104,9 @@ impl State {
     /// An agent is free for a callback. Either the customer is dialled while the agent is kept for
     /// the answer, or the agent is rung first.
     pub(crate) fn start_callback(&mut self, origin: CallId, search: &AgentSearch, agent: &AgentId) {
+        if self.hold_callback(origin).is_some() {
+            return;
+        }
         let row = self.callbacks.get(&origin);
         // The agent hears the message before the customer is dialled.
         let has_message = row.is_some_and(|row| row.message.is_some());

@@ -117,6 +117,7 @@ impl State {
         call.client = client.cloned();
         let key = (row.tenant.clone(), agent.clone());
         self.calls.insert(call);
+        self.admit_callback_call(id, &row);
         self.batch.touched.called_back.push(id);
         self.count_agent_time(&key);
         if let Some(agent) = self.agents.get_mut(&key) {
@@ -380,6 +381,8 @@ impl CallRow {
             last_minute: None,
             training: None,
             sends_fax: false,
+            auto_dial: None,
+            paced_since: None,
             card: None,
             tier: None,
             task: None,

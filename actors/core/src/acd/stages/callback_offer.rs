@@ -94,6 +94,7 @@ impl State {
         let mut call = CallRow::for_callback(&row, id, anchor, now, stage);
         (call.hold_music, call.client) = (music, client);
         self.calls.insert(call);
+        self.admit_callback_call(id, &row);
         self.batch.touched.called_back.push(id);
         let mut first = None;
         for target in targets {

@@ -141,6 +141,7 @@ impl State {
             came_in: None,
             has_talked: false,
             from_outage: true,
+            refunds: Default::default(),
             data: call.data.clone(),
         };
         let fields = [

@@ -67,7 +67,14 @@ impl State {
         // The answer is the same as for a call that never existed.
         let call = self.calls.get(&id).filter(|call| call.tenant == *tenant);
         let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
-        let leg = self.passes_on(call, by).ok_or_else(|| {
+        let leg = self.passes_on(call, by);
+        if by.is_none()
+            && matches!(asks, TransferMode::Nobody)
+            && let Some(result) = self.transfer_from_bot(id, &to)
+        {
+            return result;
+        }
+        let leg = leg.ok_or_else(|| {
             Rejection::Conflict(match by {
                 Some(by) => format!("{by} cannot pass on a party of {id} now"),
                 None => format!("nobody can pass on a party of {id} now"),

@@ -90,6 +90,8 @@ impl State {
             last_minute: None,
             training: None,
             sends_fax: false,
+            auto_dial: None,
+            paced_since: None,
             card: None,
             tier: None,
             task: None,

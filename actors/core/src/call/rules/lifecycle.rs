@@ -258,6 +258,9 @@ impl State {
                         stage.handler().on_no_response(self, id, leg);
                     }
                 }
+                Observation::Carrier { leg, response } => {
+                    self.carrier_responded(id, leg, response);
+                }
                 Observation::Admitted { .. } => self.note_admitted(id),
                 Observation::Amd { result, .. } => self.amd_ended(id, result),
                 Observation::Introduced { leg } => self.whisper_finished(id, leg),
@@ -482,6 +485,8 @@ impl State {
         self.screen_pop_due(id);
         self.transferors_due(id);
         self.monitors_due(id);
+        self.confirm_ringing(id);
+        self.dial_paced(id);
         let call = self.calls.get(&id);
         let now = call.map(|call| (call.stage.clone(), call.record_phase().copied()));
         if let Some((stage, speaking)) = now {

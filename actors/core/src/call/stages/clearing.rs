@@ -15,6 +15,7 @@ use crate::call::{
 };
 use crate::call_state::CallState;
 use crate::ids::{CallId, CdrId, Extension, HoursName, LegId};
+use crate::ivr::flow::bot::BotStatus;
 use crate::limits;
 use crate::operations::event::Value;
 use crate::pbx::dial_plan::{Destination, route};
@@ -57,6 +58,7 @@ impl State {
     pub(crate) fn clear_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
         self.record_fax_end(id, ending);
         let now = self.meta.now;
+        self.judge_bot_session(id, &BotStatus::Connecting);
         self.abandon_transfer(id);
         self.stop_mailbox_recording(id);
         let Some(call) = self.calls.get(&id) else {
@@ -72,6 +74,7 @@ impl State {
             {
                 (Disposition::Abandoned, ending.1)
             }
+            Disposition::Answered if call.is_silent_bot_call() => (Disposition::Failed, ending.1),
             _ => ending,
         };
         self.report_unanswered_call(id, ending);
@@ -112,7 +115,7 @@ impl State {
         }
         self.set_deadline(now.plus(limits::CLEARING_MS), Deadline::Clearing(id));
         let origin = self.calls.get(&id).and_then(|call| call.callback);
-        self.finish_callback_attempt(id, origin, ending.0);
+        self.finish_callback_attempt(id, origin, (ending.0, self.refund_of(id, ending.0)));
     }
 
     /// The owner had time enough to clear the legs; the call ends without them.
@@ -289,7 +292,11 @@ impl State {
         {
             self.emergency_call_ended((call.tenant.clone(), extension));
         }
-        self.finish_callback_attempt(id, call.callback, ending.0);
+        let refund = call
+            .auto_dial
+            .as_ref()
+            .and_then(|dial| dial.refund_for(ending.0));
+        self.finish_callback_attempt(id, call.callback, (ending.0, refund));
         if !call.recorded {
             self.record(&call, ending);
         }

@@ -113,6 +113,28 @@ impl StageHandler for Ringing {
 }
 
 impl State {
+    /// Dials a call that has waited for `cps_out`, or lets it wait for the next slot.
+    pub(crate) fn dial_paced(&mut self, id: CallId) {
+        let call = self.calls.get(&id);
+        let Some(call) = call.filter(|call| call.paced_since.is_some() && call.can_wait_for_slot())
+        else {
+            return;
+        };
+        // A waiting call does not count for `calls_out`.
+        let station = call
+            .from
+            .extension
+            .clone()
+            .map(|extension| (call.tenant.clone(), extension));
+        if self.comes_too_late(call) {
+            self.clear_call(id, (Disposition::Rejected, Cause::CLOSED));
+        } else if station.is_some_and(|station| !self.is_below_outbound_limit(&station)) {
+            self.clear_call(id, (Disposition::Rejected, Cause::CALLS_OUT));
+        } else if self.dial_out(id, None).is_err() {
+            self.clear_call(id, (Disposition::Failed, Cause::CONGESTION));
+        }
+    }
+
     /// A phone of the dialled party has refused, or could not be reached: the next attempt follows.
     pub(crate) fn attempt_failed(&mut self, id: CallId, leg: &LegRow) {
         let is_trunk = matches!(leg.role, LegRole::Trunk(..));

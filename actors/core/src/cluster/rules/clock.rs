@@ -208,6 +208,7 @@ impl State {
         self.orphaned_legs.shift_times(shift);
         self.places.shift_times(shift);
         self.trunks.shift_times(shift);
+        self.breakers.shift_times(shift);
         self.usage.shift_times(shift);
         self.bills.shift_times(shift);
         self.failing.shift_times(shift);
@@ -223,6 +224,7 @@ impl State {
         }
         for row in self.campaigns.iter_mut_if(|_| true) {
             row.throttle.next_at = shift.instant(row.throttle.next_at);
+            row.hold = shift.row(&row.hold);
         }
         self.meta.relayed_emergency_at = shift.row(&self.meta.relayed_emergency_at);
         self.meta.clock.sweep = shift.row(&self.meta.clock.sweep);

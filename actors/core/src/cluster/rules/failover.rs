@@ -245,7 +245,8 @@ impl State {
         };
         call.move_to(anchor);
         self.moved.insert(id);
-        let rings = call.is_ringing() || call.is_originating();
+        // A call that waits for `cps_out` is dialled at its deadline.
+        let rings = call.is_ringing() && call.paced_since.is_none() || call.is_originating();
         let tenant = call.tenant.clone();
         let fields = [
             ("node", Value::from(call.owner.to_string())),

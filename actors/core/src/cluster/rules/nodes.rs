@@ -360,6 +360,7 @@ impl State {
         self.reconcile_bindings(&tenant, &site);
         self.site_agents(&tenant, &site);
         self.reconcile_trunks(&site);
+        self.reconcile_breakers(&site);
         self.reconcile_usage(&site);
         self.reconcile_forwarding(&site, data);
         if data == RemovalMode::Forgotten {

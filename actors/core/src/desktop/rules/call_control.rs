@@ -13,6 +13,7 @@ use crate::call::{
     CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
 };
 use crate::ids::{AgentId, CallId, LegId, TenantId};
+use crate::ivr::flow::bot::BotStatus;
 use crate::pbx::rules::forward::is_ringing_leg;
 use crate::state::State;
 use crate::state::command::{LegAction, Rejection};
@@ -331,9 +332,14 @@ impl State {
         let Some(row) = self.calls.get(&call).filter(|row| row.tenant == *tenant) else {
             return Err(Rejection::NotFound(call.to_string()));
         };
+        let has_bot_spoken = self.has_level(3)
+            && row
+                .bot_session()
+                .is_some_and(|session| session.status == BotStatus::Active);
         let ending = match (&row.ending, row.answered_at) {
             (Some(ending), _) => *ending,
             (None, Some(_)) => (Disposition::Answered, Cause::NORMAL),
+            (None, None) if has_bot_spoken => (Disposition::Answered, Cause::NORMAL),
             (None, None) => (
                 Disposition::Rejected,
                 Cause {

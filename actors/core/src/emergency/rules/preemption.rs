@@ -176,6 +176,7 @@ impl State {
             emergency.cleared_at = None;
         }
         self.seize_channel(&site, &trunk, leg);
+        self.record_trunk_dial(id, &trunk, leg);
     }
 
     /// An emergency call is dialled at this time, and not before.

@@ -1,6 +1,8 @@
 //! The fax outbox: dialling, results and retries. A fax has at most one call, and leaves the outbox only with a status.
 
 use crate::acd::stages::callback_dial::Anchor;
+use crate::breaker::dial::{Refund, Refunds};
+use crate::breaker::rules::admission::DialTarget;
 use crate::call::stage::Stage;
 use crate::call::{Caller, Cause, Disposition, LegRole};
 use crate::conversation::{
@@ -8,7 +10,7 @@ use crate::conversation::{
     read,
 };
 use crate::fax::{FaxAttempt, FaxCall, FaxChange, FaxMailRow, header};
-use crate::ids::{AccountId, CallId, TenantId};
+use crate::ids::{AccountId, CallId, Extension, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::ports::Rows;
@@ -114,13 +116,18 @@ impl State {
     }
 
     fn settle_fax_calls(&mut self, rows: &mut dyn Rows) {
-        for (attempt, unanswered) in std::mem::take(&mut self.batch.fax_ends) {
-            let Some(fax) = self
+        for (call, attempt, unanswered) in std::mem::take(&mut self.batch.fax_ends) {
+            let Some(mut fax) = self
                 .load_fax(rows, attempt.message)
                 .filter(|fax| is_current(&fax.1, attempt))
             else {
                 continue;
             };
+            if let Some(refund) = unanswered.and_then(|(how, _)| self.refund_of(call, how)) {
+                self.refund_fax(rows, fax, refund);
+                continue;
+            }
+            fax.1.content.headers.remove(header::REFUNDS);
             match unanswered {
                 None => self.set_fax_status(
                     rows,
@@ -203,6 +210,10 @@ impl State {
                     self.abandon_fax(rows, fax, "the fax line was removed".to_owned())
                 }
                 (false, false, Some(channels), Some(anchor)) if live.len() < channels => {
+                    if let Some(until) = self.fax_held_until(&fax) {
+                        self.set_deadline(until, Deadline::Fax);
+                        continue;
+                    }
                     live.push(id);
                     self.dial_fax(rows, fax, anchor);
                 }
@@ -283,7 +294,7 @@ impl State {
         self.calls.insert(call);
         self.event("call.dialled", id, fields);
         self.set_deadline(until, Deadline::Call(id));
-        if let Err(cause) = self.ring_fax_recipient(id, &row.tenant, &to) {
+        if let Err(cause) = self.ring_fax_recipient(id, &row.tenant, &message) {
             self.close_call(id, (Disposition::Failed, cause));
         }
         self.set_fax_status(
@@ -294,13 +305,20 @@ impl State {
         );
     }
 
-    fn ring_fax_recipient(&mut self, id: CallId, tenant: &TenantId, to: &str) -> Result<(), Cause> {
-        let extension = (tenant.clone(), to.into());
+    fn ring_fax_recipient(
+        &mut self,
+        id: CallId,
+        tenant: &TenantId,
+        message: &Message,
+    ) -> Result<(), Cause> {
+        let target = dial_target(message);
+        let extension = (tenant.clone(), target.to.into());
         let targets = self.extension_targets(&extension);
         if !self
             .site(tenant)
             .is_some_and(|site| site.extensions.contains_key(&extension.1))
         {
+            self.begin_auto_dial(id, message.id.conversation.0, target);
             return self.dial_out(id, None).map_err(|no_way| match no_way {
                 DialOutError::Limited(limit) => limit.cause(),
                 DialOutError::Full | DialOutError::Tried => Cause::CONGESTION,
@@ -313,6 +331,40 @@ impl State {
             self.add_leg(id, LegRole::Extension(extension.1.clone()), target);
         }
         Ok(())
+    }
+
+    fn fax_held_until(&self, (row, message): &Fax) -> Option<TimeMs> {
+        let target = dial_target(message);
+        let site = self
+            .site(&row.tenant)
+            .filter(|site| !site.extensions.contains_key(&Extension::from(target.to)))?;
+        let until = self.dial_hold(site, target)?.until;
+        // Rounded up, so that repeated checks share their deadlines.
+        Some(TimeMs(until.0.next_multiple_of(500)))
+    }
+
+    fn refund_fax(&mut self, rows: &mut dyn Rows, mut fax: Fax, refund: Refund) {
+        let Refunds {
+            first,
+            count,
+            strikes,
+            rung,
+        } = refund.refunds;
+        let text = format!(
+            "{} {count} {strikes} {rung}",
+            first.map_or(0, |call| call.0)
+        );
+        fax.1
+            .content
+            .headers
+            .insert(header::REFUNDS.to_owned(), text);
+        fax.1.attempts = fax.1.attempts.saturating_sub(1);
+        self.set_fax_status(
+            rows,
+            fax,
+            (MessageStatus::Queued, Some(refund.delay_ms)),
+            Some(refund.reason),
+        );
     }
 
     fn retry_fax(&mut self, rows: &mut dyn Rows, fax: Fax, error: String) {
@@ -362,4 +414,26 @@ impl State {
 
 fn is_current(message: &Message, attempt: FaxAttempt) -> bool {
     message.status == MessageStatus::Sending && message.attempts == attempt.number
+}
+
+fn dial_target(message: &Message) -> DialTarget<'_> {
+    let value = |name: &str| message.content.headers.get(name).map_or("", String::as_str);
+    let mut numbers = value(header::REFUNDS).split(' ');
+    let first = numbers.next().and_then(|id| id.parse::<u64>().ok());
+    let mut next = || {
+        numbers
+            .next()
+            .and_then(|count| count.parse().ok())
+            .unwrap_or(0)
+    };
+    DialTarget {
+        to: value(header::DIAL),
+        trunk: None,
+        refunds: Refunds {
+            first: first.filter(|id| *id > 0).map(CallId),
+            count: next(),
+            strikes: next(),
+            rung: next(),
+        },
+    }
 }

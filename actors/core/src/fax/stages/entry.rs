@@ -119,7 +119,7 @@ impl State {
         {
             self.batch
                 .fax_ends
-                .push((attempt, fax.leg.is_none().then_some(ending)));
+                .push((id, attempt, fax.leg.is_none().then_some(ending)));
         }
     }
 }

@@ -1,14 +1,23 @@
 //! A caller who talks to a voice bot. The row names the bot and has its data, so a new owner can reconnect.
 
-use crate::call::CallRow;
 use crate::call::stage::Stage;
-use crate::ids::{CallId, HoursName, LegId};
+use crate::call::{CallRow, Cause, Disposition};
+use crate::ids::{CallId, Extension, HoursName, LegId, QueueName};
+use crate::ivr::flow::IvrAction;
 use crate::ivr::flow::bot::{BotReport, BotSession, BotStatus};
 use crate::limits;
 use crate::operations::event::Value;
+use crate::site::{IvrTarget, Site, Target};
 use crate::state::State;
+use crate::state::command::Rejection;
 
 impl CallRow {
+    /// The session of a caller who is at a bot step.
+    pub(crate) fn bot_session(&self) -> Option<&BotSession> {
+        self.ivr()?.bot.as_ref()?;
+        self.menus.last()?.bots.last()
+    }
+
     /// Records the start of a session, if the caller has just reached a bot step.
     pub(crate) fn open_bot_session(&mut self) {
         let bot = self.ivr().and_then(|ivr| ivr.bot.clone());
@@ -42,6 +51,14 @@ impl State {
         run.canaries = self.canary_choices(id);
         let (status, next) = run.apply_bot_report(self.site(&call.tenant)?, &is_open, &bot, report);
         let outcome = status.as_str();
+        if status != BotStatus::Connecting {
+            self.judge_bot_session(id, &status);
+        }
+        if matches!(status, BotStatus::Failed(_)) {
+            for ringing in self.refund_calls_to_failed_bots() {
+                self.clear_call(ringing, (Disposition::Failed, Cause::CANCELLED));
+            }
+        }
         let visit = self.calls.get_mut(&id)?.menus.last_mut();
         if let Some(session) = visit.and_then(|visit| visit.bots.last_mut()) {
             session.status = status;
@@ -63,4 +80,63 @@ impl State {
         }
         Some(())
     }
+
+    /// Ends a bot session with a blind transfer by command. `None` if the caller is not at a bot step.
+    pub(crate) fn transfer_from_bot(
+        &mut self,
+        id: CallId,
+        to: &str,
+    ) -> Option<Result<(), Rejection>> {
+        let call = self.calls.get(&id).filter(|_| self.has_level(3))?;
+        let (bot, run) = (call.bot_session()?.bot.clone(), call.ivr()?.run.clone());
+        let site = self.site(&call.tenant)?;
+        let step = run.bot_step(site).into_iter();
+        let listed = step
+            .flat_map(|step| step.handover.iter().chain([&step.otherwise]))
+            .find_map(|way| {
+                let IvrTarget::To(target) = way else {
+                    return None;
+                };
+                let is_number = matches!(target, Target::Outside(number) if number == to);
+                (is_number || way.to_string() == to).then(|| target.clone())
+            });
+        let Some(target) = listed.or_else(|| internal_target(site, to)) else {
+            return Some(Err(Rejection::NoBotDestination(to.to_owned())));
+        };
+        let status = BotStatus::Handover(IvrTarget::To(target.clone()).to_string());
+        self.event(
+            "call.bot_ended",
+            id,
+            [
+                ("bot", Value::from(bot)),
+                ("outcome", status.as_str().into()),
+            ],
+        );
+        self.calls
+            .get_mut(&id)?
+            .menus
+            .last_mut()?
+            .bots
+            .last_mut()?
+            .status = status;
+        if let Some(ending) = self.advance_ivr(id, run, IvrAction::Leaves(target)) {
+            self.clear_call(id, ending);
+        }
+        Some(Ok(()))
+    }
+}
+
+/// The extension, queue or number's target that `to` names. A bot has no extension whose rights allow other calls.
+fn internal_target(site: &Site, to: &str) -> Option<Target> {
+    let extension = Extension::from(to.strip_prefix("extension:").unwrap_or(to));
+    if site.extensions.contains_key(&extension) {
+        return Some(Target::Extension(extension));
+    }
+    let queue = QueueName::from(to.strip_prefix("queue:").unwrap_or(to));
+    let number = site.numbers.get(to).map(|number| number.target.clone());
+    number.or_else(|| {
+        site.queues
+            .contains_key(&queue)
+            .then_some(Target::Queue(queue))
+    })
 }

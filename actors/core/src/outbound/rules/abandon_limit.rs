@@ -115,6 +115,10 @@ impl State {
         let limit = self
             .campaign_spec(&key)
             .map(|spec| spec.dialer.abandon_max_percent);
+        // A call that the carrier rejected says nothing about how callees answer.
+        let is_rejected = self
+            .auto_dial_of(cdr.call)
+            .is_some_and(|dial| dial.progress.has_failed);
         let dialer = &mut self.campaign_row_mut(&key).dialer;
         dialer.surplus.remove(&cdr.call);
         let callees = || {
@@ -122,7 +126,11 @@ impl State {
                 .iter()
                 .filter(|leg| matches!(leg.role, LegRole::Trunk(..)))
         };
-        let Some(dialled_at) = callees().map(|leg| leg.started_at).min() else {
+        let Some(dialled_at) = callees()
+            .map(|leg| leg.started_at)
+            .min()
+            .filter(|_| !is_rejected)
+        else {
             return false;
         };
         let answered_at = callees().filter_map(|leg| leg.answered_at).min();

@@ -1,14 +1,16 @@
 //! Whether a campaign has room for another task: media CPU, lines, the outbox and its rate.
 
 use crate::acd::stages::callback_dial::Anchor;
+use crate::breaker::CallProvider;
+use crate::breaker::dial::{DialHold, HoldCause};
 use crate::conversation::MessageStatus;
 use crate::ids::{AccountId, CampaignName, NodeId};
 use crate::limits;
 use crate::operations::condition::{CONNECTOR_DOWN, MEDIA_CPU, MEDIA_CPU_KEY, NodeAlarm};
 use crate::outbound::campaign::CampaignRow;
 use crate::site::{ContentSpec, Site};
-use crate::state::State;
 use crate::state::command::Rejection;
+use crate::state::{State, TenantKey};
 use crate::time::TimeMs;
 
 const OVERLOADED: &str = "no node has media CPU to spare (SW0725)";
@@ -57,15 +59,51 @@ impl State {
             row.counts.remaining() > row.counts.dialling
                 && row.counts.dialling < u64::from(spec.content.lines)
                 && row.throttle.next_at <= now
+                && row.hold.as_ref().is_none_or(|hold| hold.until <= now)
+                && self.bot_hold(site, &spec.content).is_none()
                 && self.bottleneck(&spec.content, row).is_none()
                 && self.is_campaign_active(site, name, spec)
         })
+    }
+
+    /// When it is worth asking for a campaign's next call again.
+    pub fn campaign_held_until(&self, key: &TenantKey<CampaignName>) -> TimeMs {
+        let hold = self.campaigns.get(key).and_then(|row| row.hold.as_ref());
+        hold.map(|hold| hold.until).unwrap_or_default()
+    }
+
+    /// The trunk or bot that a voice campaign waits for. An outage of all its trunks shows even if nobody asks for a call.
+    fn campaign_hold(&self, site: &Site, row: &CampaignRow) -> Option<DialHold> {
+        let spec = site
+            .campaign(&row.name)
+            .filter(|spec| spec.content.account.is_none())?;
+        let mut routed = site.routes.iter().flat_map(|route| &route.trunks);
+        let outage = routed.find_map(|choice| {
+            let open = self.trunk_outage(&(site.tenant.clone(), choice.what.clone()))?;
+            let is_needed = spec.trunk.as_ref().map_or_else(
+                || !self.has_healthy_route(site),
+                |only| *only == choice.what,
+            );
+            is_needed.then(|| DialHold {
+                provider: CallProvider::Trunk(choice.what.clone()),
+                cause: HoldCause::Open(open.reason.clone()),
+                until: open.probe_at,
+            })
+        });
+        let recent = row
+            .hold
+            .clone()
+            .filter(|hold| self.meta.now.since(hold.until) < limits::PROBE_TIMEOUT_MS);
+        self.bot_hold(site, &spec.content).or(outage).or(recent)
     }
 
     /// The limit that holds a campaign's tasks back, other than its own settings and its agents.
     pub fn campaign_blocked_by(&self, site: &Site, name: &CampaignName) -> Option<String> {
         let row = self.campaigns.get(&(site.tenant.clone(), name.clone()))?;
         let content = &site.campaign(name)?.content;
+        if let Some(hold) = self.campaign_hold(site, row) {
+            return Some(hold.to_string());
+        }
         if let Some(alarm) = content
             .account
             .as_ref()

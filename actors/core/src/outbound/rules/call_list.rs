@@ -4,6 +4,7 @@
 //! the index rows that belong to its state; the figures of a campaign count each of its tasks once; nobody who has an
 //! open task in a campaign gets another one there, except for another case.
 
+use crate::breaker::CallProvider;
 use crate::crm::customer::read_customer;
 use crate::crm::merge::canonical_id;
 use crate::desktop::rules::outcomes::check_text;
@@ -33,6 +34,8 @@ pub(crate) struct PendingTaskCalls {
     pub(crate) connected: Vec<CallId>,
     /// Survey calls that may have a new answer.
     pub(crate) respondents: Vec<CallId>,
+    /// Spent attempts that have turned out to be a provider's fault.
+    pub(crate) refunds: Vec<(TenantKey<CallProvider>, TaskId, CallId)>,
     /// Records of the entry that were looked at.
     pub(crate) records: usize,
 }
@@ -183,6 +186,8 @@ impl State {
             note: String::new(),
             data: wish.data,
             response: Default::default(),
+            refunds: Default::default(),
+            disputed: None,
         };
         let id = task.id;
         self.write_task(rows, None, task);

@@ -8,6 +8,7 @@
 //! no; while callers wait whom the agent could serve, the agent gets no task.
 
 use crate::acd::agent::AgentActivity;
+use crate::breaker::rules::admission::DialTarget;
 use crate::call::{CallRow, Caller};
 use crate::crm::customer::read_customer;
 use crate::crm::rules::customers::set_call_customer;
@@ -97,10 +98,10 @@ impl State {
         let EligibleTask { task, to, .. } = self.find_task(rows, &taker, None, false)?;
         self.end_wrap_up(&key)?;
         let number = task.number;
-        self.begin_task_attempt(rows, task, id, (&key.1, false));
         if let Some(call) = self.calls.get_mut(&id) {
             call.to.clone_from(&to);
         }
+        self.begin_task_attempt(rows, task, id, (&key.1, false));
         self.mark_preview(id, false);
         if self.begin_preview(id) {
             return Ok(());
@@ -228,6 +229,11 @@ impl State {
         let lists = std::iter::once(keys::promised(tenant, agent)).chain(lists);
         let mut left = limits::TASKS_LOOKED_AT;
         let mut refused = None;
+        let how = if is_paced {
+            Outreach::Agent(&taker.station)
+        } else {
+            Outreach::Requested(&taker.station)
+        };
         for (place, list) in lists.enumerate() {
             let is_promised = place == 0;
             for (key, _) in rows.scan(Table::TaskIndex, &list, None, left) {
@@ -242,12 +248,7 @@ impl State {
                 });
                 let Some((task, spec)) = task else { continue };
                 left = left.saturating_sub(1);
-                match self.check_eligibility(
-                    rows,
-                    (site, spec),
-                    task,
-                    Outreach::Agent(&taker.station),
-                ) {
+                match self.check_eligibility(rows, (site, spec), task, how) {
                     Ok(Some(found)) => return Ok(found),
                     Ok(None) => {}
                     Err(refusal) => {
@@ -326,6 +327,18 @@ impl State {
                 queue: queue.cloned(),
             });
         }
+        let to = self
+            .calls
+            .get(&id)
+            .map(|call| call.to.clone())
+            .unwrap_or_default();
+        let target = DialTarget {
+            to: &to,
+            trunk: spec.and_then(|spec| spec.trunk.as_ref()),
+            refunds: task.refunds,
+        };
+        self.begin_auto_dial(id, task.id.0, target);
+        self.campaign_row_mut(&key).hold = None;
         if spec.is_some_and(|spec| spec.pace == DiallingMode::Predictive) {
             self.count_dial(&key, id, today);
         }

@@ -2,6 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use crate::breaker::CallProvider;
+use crate::breaker::dial::{DialHold, HoldCause};
+use crate::breaker::rules::admission::DialTarget;
 use crate::call::Caller;
 use crate::crm::customer::read_customer;
 use crate::ids::{CampaignName, Extension, TaskId, TrunkName};
@@ -24,6 +27,8 @@ use crate::time::TimeMs;
 pub(crate) enum Outreach<'a> {
     /// By the agent at this extension.
     Agent(&'a TenantKey<Extension>),
+    /// The same on request. The call waits for `cps_out` instead of being refused.
+    Requested(&'a TenantKey<Extension>),
     /// By a call without an agent.
     Call,
     /// By a message.
@@ -49,6 +54,8 @@ enum Verdict {
     Over(TaskState, &'static str),
     /// Nobody can be called for the campaign now.
     Stop(Rejection),
+    /// Its trunks or its bot are unavailable.
+    Held(DialHold),
 }
 
 impl State {
@@ -122,6 +129,24 @@ impl State {
                 self.task_event(&kind, &task, None);
             }
             Verdict::Stop(refusal) => return Err(refusal),
+            Verdict::Held(hold) => {
+                let key = (site.tenant.clone(), task.campaign.clone());
+                self.campaign_row_mut(&key).hold = Some(hold.clone());
+                let is_route_down = matches!(
+                    (&hold.provider, &hold.cause),
+                    (
+                        CallProvider::Trunk(_),
+                        HoldCause::Open(_) | HoldCause::Disabled
+                    )
+                );
+                if !(is_route_down && spec.trunk.is_none() && self.has_healthy_route(site)) {
+                    return Err(Rejection::DialHeld(hold));
+                }
+                // It stays due, behind the tasks that another route may serve.
+                if task.agent.is_none() {
+                    task.due = self.meta.now;
+                }
+            }
         }
         self.write_task(rows, Some(&before), task);
         Ok(None)
@@ -156,7 +181,19 @@ impl State {
             let at = next_day(site, now);
             return Verdict::Later(at, "the customer has had enough calls for today");
         }
-        self.way_to_customer((site, spec), task.number, how)
+        let verdict = self.way_to_customer((site, spec), task.number, how);
+        let (Verdict::Call(to), false) = (&verdict, matches!(how, Outreach::Text)) else {
+            return verdict;
+        };
+        let target = DialTarget {
+            to,
+            trunk: spec.trunk.as_ref(),
+            refunds: task.refunds,
+        };
+        self.bot_hold(site, &spec.content)
+            .or_else(|| self.dial_hold(site, target))
+            .filter(|hold| hold.cause != HoldCause::Paced || !matches!(how, Outreach::Requested(_)))
+            .map_or(verdict, Verdict::Held)
     }
 
     /// How the agent's phone would dial the number of a task, unless a limit refuses that.
@@ -167,7 +204,7 @@ impl State {
         how: Outreach<'_>,
     ) -> Verdict {
         let station = match how {
-            Outreach::Agent(station) => Some(station),
+            Outreach::Agent(station) | Outreach::Requested(station) => Some(station),
             Outreach::Call => None,
             Outreach::Text => return self.message_verdict((site, spec), number),
         };

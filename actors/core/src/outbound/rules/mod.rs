@@ -10,6 +10,7 @@ pub(crate) mod eligibility;
 mod hours;
 pub(crate) mod messages;
 mod predictive;
+mod refunds;
 pub(crate) mod responses;
 pub(crate) mod results;
 mod unattended;

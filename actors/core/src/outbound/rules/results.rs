@@ -1,11 +1,12 @@
 //! After a call for a campaign: the task is done, is called again, or never again; and numbers that nobody may dial
 //! for campaigns.
 //!
-//! The end of the call and the next step of its task are one commit, whichever way the call ended. A call that a dead
-//! node has lost counts as an attempt if the customer was dialled, so nobody is called twice in a row.
+//! The end of the call and the next step of its task are one commit, whichever way the call ended. A call that a
+//! carrier, a bot or a node has failed is [refunded](super::refunds).
 //!
 //! Invariants: only the end of its present call moves a task on; an opt-out holds before anybody else is dialled.
 
+use crate::breaker::dial::{Refund, Refunds};
 use crate::call::cdr::CdrRow;
 use crate::call::{CallRow, Cause, Disposition, LegRole};
 use crate::desktop::rules::outcomes::check_text;
@@ -33,6 +34,7 @@ impl State {
                 self.task_called(rows, &own, &cdr);
             }
         }
+        self.refund_streaks(rows);
     }
 
     fn task_called(&mut self, rows: &mut dyn Rows, own: &CallTask, cdr: &CdrRow) {
@@ -44,8 +46,21 @@ impl State {
         let mut task = before.clone();
         let is_present = before.call() == Some(cdr.call);
         let is_outside = |role: &LegRole| matches!(role, LegRole::Trunk(..));
+        let refund = self
+            .refund_of(cdr.call, cdr.disposition)
+            .filter(|_| is_present);
         if !cdr.legs.iter().any(|leg| is_outside(&leg.role)) {
-            self.not_dialled(&mut task, cdr, is_present);
+            match refund {
+                Some(refund) => self.refund_task(
+                    &mut task,
+                    cdr.call,
+                    &Refund {
+                        has_rung: false,
+                        ..refund
+                    },
+                ),
+                None => self.not_dialled(&mut task, cdr, is_present),
+            }
             return self.write_task(rows, Some(&before), task);
         }
         let outcome = self.attempt_outcome(&before, cdr);
@@ -59,7 +74,17 @@ impl State {
         }
         task.is_reached |= self.has_reached_callee(&task, cdr);
         self.collect_answers(&mut task, &cdr.data);
+        // An agent, a survey answer or an outcome settles the task in spite of the failure.
+        let is_unsettled = !self.has_reached_callee(&task, cdr) && task.outcome().is_none();
+        if let Some(refund) = refund.filter(|_| is_unsettled) {
+            self.refund_task(&mut task, cdr.call, &refund);
+            return self.write_task(rows, Some(&before), task);
+        }
         if is_present {
+            let dial = self.auto_dial_of(cdr.call).filter(|_| is_unsettled);
+            let is_disputed = dial
+                .is_some_and(|dial| dial.progress.has_failed || dial.bot_responded == Some(false));
+            (task.refunds, task.disputed) = (Refunds::default(), is_disputed.then_some(cdr.call));
             self.next_step(&mut task, cdr);
         }
         self.move_on(rows, &before, task, cdr.call);
@@ -81,17 +106,7 @@ impl State {
     /// attempt.
     fn not_dialled(&mut self, task: &mut Task, cdr: &CdrRow, is_present: bool) {
         let now = self.meta.now;
-        let attempt = task.attempts.iter().position(|one| one.call == cdr.call);
-        if let Some(place) = attempt {
-            let begun_at = task.attempts.remove(place).at;
-            task.tries = task.tries.saturating_sub(1);
-            let site = self.site(&task.tenant);
-            let day = site.map(|site| site.tariff.periods(begun_at).day);
-            let key = (task.tenant.clone(), task.campaign.clone());
-            if let Some(day) = day {
-                self.campaign_row_mut(&key).uncount_call(day);
-            }
-        }
+        self.forget_attempt(task, cdr.call);
         if !is_present {
             return;
         }

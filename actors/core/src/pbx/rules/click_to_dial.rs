@@ -176,7 +176,7 @@ impl State {
     }
 
     /// True for a call for a campaign whose hours have closed while the agent's phone rang.
-    fn comes_too_late(&self, call: &CallRow) -> bool {
+    pub(crate) fn comes_too_late(&self, call: &CallRow) -> bool {
         let site = self.site(&call.tenant);
         let opens = call.task.as_ref().and_then(|task| {
             self.calling_hours_open_at(site?, site?.campaign(&task.campaign)?, task.number)

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::breaker::dial::CarrierResponse;
 use crate::call::quality::LegQuality;
 use crate::call::rules::join::OtherLeg;
 use crate::call::{Cause, Codec};
@@ -202,6 +203,13 @@ pub enum Observation {
         /// The caller's leg.
         leg: LegId,
     },
+    /// The carrier has responded to an automatic call.
+    Carrier {
+        /// The trunk leg.
+        leg: LegId,
+        /// The response.
+        response: CarrierResponse,
+    },
 }
 
 impl Observation {
@@ -225,6 +233,7 @@ impl Observation {
             | Self::SoundKept { leg, .. }
             | Self::LegMedia { leg, .. }
             | Self::Admitted { leg }
+            | Self::Carrier { leg, .. }
             | Self::LegHeard { leg }
             | Self::SoundMissing { leg, .. } => *leg,
         }
@@ -254,6 +263,7 @@ impl Observation {
             | Self::LegHeld { .. }
             | Self::Confirmed { .. }
             | Self::LegSilent { .. }
+            | Self::Carrier { .. }
             | Self::Referred { .. }
             | Self::DigitsTyped { .. }
             | Self::SoundKept { .. }

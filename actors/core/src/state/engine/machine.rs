@@ -58,7 +58,7 @@ pub enum Wake {
     Agent(TenantKey<AgentId>),
     /// The statistics of this queue changed.
     Queue(TenantKey<QueueName>),
-    /// The actor of this trunk has exited. Its plan depends only on the site and the cluster, so `apply` never sends this.
+    /// The actor of this trunk has exited, or its breaker changed.
     Trunk(TenantKey<TrunkName>),
     /// The registration of an extension changed that has `qualify_s` or an unresponsive contact.
     Phone(TenantKey<Extension>),
@@ -754,6 +754,7 @@ impl State {
                 incarnation,
                 conditions,
             } => self.node_alarms_reported(node, incarnation, conditions),
+            Command::BotRecovered(tenant, bot) => self.bot_recovered(tenant, bot),
             Command::DestinationSeen(seen) => self.record_destination_probe(seen),
             Command::LoginsFailed { node, failed } => self.logins_failed(node, &failed),
             Command::RegistrarSeen(seen) => self.update_trunk_registration(seen),

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::acd::saved_position::SavedPositionKey;
+use crate::breaker::CallProvider;
 use crate::ids::{
     AccountId, AgentId, CallId, CampaignName, ErasureId, Extension, HoursName, InteractionId,
     KindName, LegId, Mac, NodeId, TenantId, TokenId, TrunkName,
@@ -75,6 +76,7 @@ keys! {
     TenantKey<HoursName>: |key| tenant_key(&key.0, key.1.as_str());
     TenantKey<KindName>: |key| tenant_key(&key.0, key.1.as_str());
     TenantKey<CampaignName>: |key| tenant_key(&key.0, key.1.as_str());
+    TenantKey<CallProvider>: |key| tenant_key(&key.0, &key.1.to_string());
     TenantKey<Payer>: |key| tenant_key(&key.0, &key.1.to_string());
     BanKey: |key| format!("{}\0{}", key.0, key.1).into_bytes();
     TenantKey<PhoneName>: |key| tenant_key(&key.0, &key.1.to_string());

@@ -40,6 +40,9 @@ use crate::statistics::rules::counted::QueueContact;
 use crate::tables;
 use crate::time::TimeMs;
 
+/// An outbound fax call, with the reason if it was not answered.
+type FaxEnd = (CallId, FaxAttempt, Option<(Disposition, Cause)>);
+
 /// Everything that one entry has done, beside the changes that the tables note themselves.
 #[derive(Debug, Default)]
 pub(crate) struct Batch {
@@ -70,8 +73,8 @@ pub(crate) struct Batch {
     pub(crate) conversations: conversation::index::PendingConversationWork,
     /// An outbound fax may be due.
     pub(crate) fax_due: bool,
-    /// Outbound fax calls that have ended, with the reason if they were not answered.
-    pub(crate) fax_ends: Vec<(FaxAttempt, Option<(Disposition, Cause)>)>,
+    /// Outbound fax calls that have ended.
+    pub(crate) fax_ends: Vec<FaxEnd>,
     pub(crate) events: Vec<EventRow>,
     /// The call that was last sent to a menu or flow, and how often in a row.
     pub(crate) guided: (CallId, u32),

@@ -36,7 +36,7 @@ pub struct TrunkTimeout {
 
 /// Why no further way out was taken.
 pub(crate) enum DialOutError {
-    /// Every trunk that could take the call is full or too busy.
+    /// Every trunk that could take the call is full, too busy, or has an open breaker.
     Full,
     /// Every destination has been tried, or there is none.
     Tried,
@@ -295,6 +295,7 @@ impl State {
             .map_err(DialOutError::Limited)?;
         let mut limited = BTreeMap::new();
         let mut full = BTreeSet::new();
+        let (mut is_barred, mut slots) = (false, BTreeSet::new());
         let mut trunks = weighted_order(&rule.trunks, id.0);
         trunks.retain(|name| Some(*name) != back.as_ref());
         if only.is_some() {
@@ -328,15 +329,36 @@ impl State {
                 limited.insert(name.clone(), limit);
                 continue;
             }
+            if self.is_barred_by_breaker(id, &trunk) {
+                is_barred = true;
+                continue;
+            }
+            if let Some(slot) = self
+                .next_dial_slot(id, &trunk)
+                .filter(|_| forwarded.is_none())
+            {
+                slots.insert((slot, trunk));
+                continue;
+            }
             let target = LegTarget { uri, flow: None };
             let leg = self.add_leg(id, LegRole::Trunk(name.clone(), number), target);
             if let Some(forwarded) = forwarded {
                 self.mark_forwarded(id, leg, forwarded);
             }
             self.seize_channel(&site, &trunk, leg);
+            self.record_trunk_dial(id, &trunk, leg);
             self.track_outbound_call(id);
             self.open_bill(leg, outgoing, name);
             return Ok(());
+        }
+        if let Some((slot, trunk)) = slots.first()
+            && self.wait_for_slot(id, trunk, *slot)
+        {
+            return Ok(());
+        }
+        let is_unavailable = is_barred || !slots.is_empty() || !full.is_empty();
+        if is_unavailable {
+            self.refund_undialled(id);
         }
         for trunk in &full {
             self.count_trunk_rejection(trunk);
@@ -345,7 +367,7 @@ impl State {
             self.record_limit_hit(Payer::Trunk(trunk.clone()), &outgoing, *limit);
         }
         Err(match limited.into_values().next() {
-            _ if !full.is_empty() => DialOutError::Full,
+            _ if is_unavailable => DialOutError::Full,
             Some(limit) => DialOutError::Limited(limit),
             None => DialOutError::Tried,
         })
@@ -456,9 +478,41 @@ impl State {
         }
     }
 
+    /// True if another destination or address of the same trunk follows a failed leg, and speaks for the trunk.
+    fn fails_over_within_trunk(&self, id: CallId, leg: LegId, cause: Cause) -> Option<bool> {
+        let call = self
+            .calls
+            .get(&id)
+            .filter(|_| Self::is_failover_cause(cause))?;
+        let own = call.leg(leg)?;
+        let LegRole::Trunk(name, number) = &own.role else {
+            return None;
+        };
+        let tried = call.ways_tried()?;
+        let mut destinations = self
+            .site(&call.tenant)?
+            .trunks
+            .get(name)?
+            .destinations
+            .iter();
+        Some(
+            call.legs
+                .iter()
+                .any(|next| next.id > leg && next.role == own.role)
+                || destinations
+                    .any(|to| !tried.contains(&(name.clone(), uri_at(&to.what, number)))),
+        )
+    }
+
     /// Learns from the answer (`None`) or the end of a leg whether its destination answers, and
     /// counts a call that the carrier refuses.
     pub(crate) fn update_trunk_health(&mut self, call: CallId, leg: LegId, cause: Option<Cause>) {
+        if self.has_level(3)
+            && cause
+                .is_none_or(|cause| self.fails_over_within_trunk(call, leg, cause) != Some(true))
+        {
+            self.judge_trunk_leg(call, leg, cause);
+        }
         let Some(call) = self.calls.get(&call) else {
             return;
         };

@@ -111,6 +111,9 @@ impl State {
         let row = self.trunk_row_mut(trunk);
         row.destinations.insert(destination.to_owned(), fresh);
         if was_down {
+            if checked {
+                self.expedite_probe(trunk);
+            }
             let fields = [("destination", Value::from(destination))];
             self.event("trunk.up", &trunk.1, fields);
         }
@@ -166,6 +169,7 @@ impl State {
             return Err(Rejection::NotFound(format!("trunk {}", trunk.1)));
         }
         self.trunk_row_mut(trunk).is_off = !on;
+        self.expedite_probe(trunk);
         let kind = if on { "trunk.used" } else { "trunk.unused" };
         self.event(kind, &trunk.1, []);
         Ok(())

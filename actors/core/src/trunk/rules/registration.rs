@@ -85,6 +85,7 @@ impl State {
             server: seen.server,
         });
         if turned && seen.is_up {
+            self.expedite_probe(&key);
             let fields = [("address", Value::from(seen.address.to_string()))];
             self.event("trunk.registered", &key.1, fields);
         } else if turned {

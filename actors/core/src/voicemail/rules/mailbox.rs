@@ -299,6 +299,7 @@ impl State {
             has_talked: false,
             data: Default::default(),
             from_outage: false,
+            refunds: Default::default(),
         });
         self.index_callback(message.call);
     }

@@ -46,6 +46,8 @@ pub fn trunks(state: &State) -> Vec<api::Trunk> {
                 peak_at: row.and_then(|row| row.peak_at).map(TimeMs::rfc3339),
                 releasing: count(state.channels_releasing(&key)),
                 cps: u64::from(spec.cps),
+                cps_out: u64::from(spec.cps_out),
+                breaker: state.trunk_outage(&key).map(|open| open.reason.clone()),
                 seized: total(|row| row.seized),
                 refused: total(|row| row.refused),
                 doubtful: total(|row| row.doubtful),

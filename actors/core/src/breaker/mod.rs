@@ -1,0 +1,145 @@
+//! Circuit breakers of trunks and voice bots, and outbound pacing.
+//!
+//! A breaker holds back only automatic calls: campaigns, callbacks and faxes. Its streak is in dial order, because
+//! rejections arrive seconds earlier than answers.
+
+pub mod classify;
+pub mod dial;
+pub mod rules;
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::{CallId, LegId, TaskId, TenantId, TrunkName};
+use crate::limits;
+use crate::time::TimeMs;
+
+/// What a breaker guards.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum CallProvider {
+    /// A trunk.
+    Trunk(TrunkName),
+    /// A voice bot.
+    Bot(String),
+}
+
+impl fmt::Display for CallProvider {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Trunk(name) => write!(out, "trunk {name}"),
+            Self::Bot(name) => write!(out, "bot {name}"),
+        }
+    }
+}
+
+/// The breaker of a provider that has failed or is paced.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BreakerRow {
+    /// The tenant.
+    pub tenant: TenantId,
+    /// The trunk or bot.
+    pub provider: CallProvider,
+    /// Set while the breaker is open.
+    pub open: Option<OpenBreaker>,
+    /// The items that have failed since the last accepted leg, in dial order.
+    streak: Vec<FailedItem>,
+    /// The newest accepted leg, and when it was dialled.
+    accepted: Option<(LegId, TimeMs)>,
+    /// The newest leg that failed during an outage.
+    outage_leg: Option<LegId>,
+    /// The beginning of slow start.
+    closed_at: Option<TimeMs>,
+    /// Recent outbound legs.
+    dialled: Vec<TimeMs>,
+    /// Recent admissions. An admitted call may ring its agent before it dials.
+    admitted: Vec<TimeMs>,
+}
+
+/// An outage.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenBreaker {
+    /// Its beginning.
+    pub since: TimeMs,
+    /// The last failure, without personal data.
+    pub reason: String,
+    /// The earliest time of the next probe call. Bots are probed on the leader's own timer.
+    pub probe_at: TimeMs,
+    /// Failed probe calls.
+    pub probes: u32,
+    /// A bot accepted its sessions but stayed silent, so only audio proves its recovery.
+    pub needs_audio: bool,
+}
+
+/// A task, callback or fax in a streak.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct FailedItem {
+    item: u64,
+    /// Its last leg.
+    leg: LegId,
+    /// Its failures that could be nobody's but the provider's.
+    certain: usize,
+    /// It also failed before the provider accepted another call.
+    is_suspect: bool,
+    /// The attempt to refund if the breaker opens.
+    charged: Option<(TaskId, CallId)>,
+}
+
+impl BreakerRow {
+    fn new(tenant: TenantId, provider: CallProvider) -> Self {
+        Self {
+            tenant,
+            provider,
+            open: None,
+            streak: Vec::new(),
+            accepted: None,
+            outage_leg: None,
+            closed_at: None,
+            dialled: Vec::new(),
+            admitted: Vec::new(),
+        }
+    }
+
+    fn add_failure(&mut self, mut failed: FailedItem) {
+        if let Some(place) = self.streak.iter().position(|one| one.item == failed.item) {
+            failed.certain += self.streak.remove(place).certain;
+        }
+        if self.streak.len() >= limits::BREAKER_STREAK {
+            self.streak.remove(0);
+        }
+        let place = self.streak.partition_point(|one| one.leg < failed.leg);
+        self.streak.insert(place, failed);
+    }
+
+    /// The first and last leg of the newest failures, if they suffice to open the breaker.
+    fn tripping_legs(&self) -> Option<(LegId, LegId)> {
+        let mut failures = 0;
+        let first = self.streak.iter().rfind(|one| {
+            failures += one.certain.max(1);
+            failures >= limits::BREAKER_FAILURES
+        })?;
+        Some((first.leg, self.streak.last()?.leg))
+    }
+
+    /// The calls per window that `cps_out` and slow start allow; `None` = unlimited.
+    fn automatic_rate(&self, cps_out: Option<u32>, now: TimeMs) -> Option<u32> {
+        let step = self
+            .closed_at
+            .map(|at| now.since(at) / limits::SLOW_START_STEP_MS);
+        let slow = step
+            .filter(|step| *step < limits::SLOW_START_STEPS)
+            .map(|step| 1_u32 << step);
+        slow.into_iter().chain(cps_out).min()
+    }
+}
+
+/// When a sliding window has room again; `None` if it has now.
+fn next_slot(window: &[TimeMs], rate: Option<u32>, now: TimeMs) -> Option<TimeMs> {
+    let oldest = window.get(window.len().checked_sub(rate? as usize)?)?;
+    Some(oldest.plus(limits::CPS_OUT_WINDOW_MS)).filter(|slot| *slot > now)
+}
+
+fn take_slot(window: &mut Vec<TimeMs>, at: TimeMs, now: TimeMs) {
+    window.retain(|one| now.since(*one) < limits::CPS_OUT_WINDOW_MS);
+    window.insert(window.partition_point(|one| *one <= at), at);
+}

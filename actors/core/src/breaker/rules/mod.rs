@@ -1,0 +1,8 @@
+//! Circuit breakers: the rules that `apply` runs.
+
+pub(crate) mod admission;
+mod bots;
+mod callbacks;
+mod pacing;
+mod transitions;
+mod trunks;

@@ -1,0 +1,115 @@
+//! Opens and closes breakers.
+
+use crate::breaker::dial::{AutoDial, Refund};
+use crate::breaker::{BreakerRow, CallProvider, OpenBreaker};
+use crate::call::Disposition;
+use crate::ids::{CallId, TrunkName};
+use crate::limits;
+use crate::site::Site;
+use crate::state::{State, TenantKey, Wake};
+
+pub(super) type BreakerKey = TenantKey<CallProvider>;
+
+pub(super) fn trunk_key((tenant, name): &TenantKey<TrunkName>) -> BreakerKey {
+    (tenant.clone(), CallProvider::Trunk(name.clone()))
+}
+
+impl State {
+    /// The outage of a trunk whose breaker is open.
+    pub fn trunk_outage(&self, trunk: &TenantKey<TrunkName>) -> Option<&OpenBreaker> {
+        self.breakers.get(&trunk_key(trunk))?.open.as_ref()
+    }
+
+    /// The automatic state of a call that is live, or ended in this entry.
+    pub(crate) fn auto_dial_of(&self, id: CallId) -> Option<&AutoDial> {
+        let closed = || self.batch.closed_calls.iter().rfind(|call| call.id == id);
+        self.calls.get(&id).or_else(closed)?.auto_dial.as_deref()
+    }
+
+    /// The refund for a call that ends like this, if it costs no attempt.
+    pub(crate) fn refund_of(&self, id: CallId, how: Disposition) -> Option<Refund> {
+        self.auto_dial_of(id)?.refund_for(how)
+    }
+
+    pub(super) fn auto_dial_mut(&mut self, id: CallId) -> Option<&mut AutoDial> {
+        self.calls.get_mut_quietly(&id)?.auto_dial.as_deref_mut()
+    }
+
+    pub(super) fn breaker_mut(&mut self, key: &BreakerKey) -> &mut BreakerRow {
+        self.breakers
+            .get_or_insert_with(key, || BreakerRow::new(key.0.clone(), key.1.clone()))
+    }
+
+    /// Opens a breaker or updates its reason, and refunds the attempts of its streak.
+    pub(super) fn open_breaker(&mut self, key: &BreakerKey, reason: &str) -> &mut OpenBreaker {
+        let now = self.meta.now;
+        let row = self.breaker_mut(key);
+        row.outage_leg = row.streak.last().map(|last| last.leg);
+        let charged = row.streak.iter_mut().filter_map(|one| one.charged.take());
+        let charged: Vec<_> = charged
+            .map(|(task, call)| (key.clone(), task, call))
+            .collect();
+        self.batch.tasks.refunds.extend(charged);
+        self.wake_breaker(key);
+        let open = self.breaker_mut(key).open.get_or_insert(OpenBreaker {
+            since: now,
+            reason: String::new(),
+            probe_at: now.plus(limits::PROBE_BACKOFF.delay_ms(0)),
+            probes: 0,
+            needs_audio: false,
+        });
+        reason.clone_into(&mut open.reason);
+        open
+    }
+
+    pub(super) fn close_breaker(&mut self, key: &BreakerKey) {
+        let now = self.meta.now;
+        let Some(row) = self.breakers.get_mut(key) else {
+            return;
+        };
+        row.streak.clear();
+        if row.open.take().is_some() {
+            row.closed_at = Some(now);
+            self.wake_breaker(key);
+            for row in self.campaigns.iter_mut_if(|row| row.hold.is_some()) {
+                row.hold = None;
+            }
+        }
+    }
+
+    fn wake_breaker(&mut self, (tenant, provider): &BreakerKey) {
+        self.batch.wakes.push(match provider {
+            CallProvider::Trunk(name) => Wake::Trunk((tenant.clone(), name.clone())),
+            CallProvider::Bot(_) => Wake::Cluster,
+        });
+    }
+
+    /// Allows a probe at once, because the trunk may have been repaired.
+    pub(crate) fn expedite_probe(&mut self, trunk: &TenantKey<TrunkName>) {
+        let (now, key) = (self.meta.now, trunk_key(trunk));
+        if let Some(open) = self
+            .breakers
+            .get_mut(&key)
+            .and_then(|row| row.open.as_mut())
+        {
+            (open.probe_at, open.probes) = (now, 0);
+        }
+    }
+
+    /// Drops the breakers of removed trunks and of bots that no campaign uses, and probes the other trunks.
+    pub(crate) fn reconcile_breakers(&mut self, site: &Site) {
+        let keys = self.breakers.keys().filter(|key| key.0 == site.tenant);
+        for key in keys.cloned().collect::<Vec<_>>() {
+            match &key.1 {
+                CallProvider::Trunk(name) if site.trunks.contains_key(name) => {
+                    self.expedite_probe(&(key.0.clone(), name.clone()));
+                }
+                CallProvider::Bot(name) if site.is_campaign_bot(name) => {}
+                CallProvider::Trunk(_) | CallProvider::Bot(_) => {
+                    self.close_breaker(&key);
+                    self.breakers.remove(&key);
+                }
+            }
+        }
+    }
+}

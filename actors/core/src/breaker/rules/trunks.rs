@@ -1,0 +1,319 @@
+//! Feeds a trunk's breaker with the results of its legs, and decides who pays for a failed one.
+//!
+//! A response alone cannot tell an outage from a bad number. An item is therefore blamed by comparison: it fails,
+//! the trunk accepts another call, and it fails again while nothing else does.
+
+use super::transitions::{BreakerKey, trunk_key};
+use crate::breaker::classify::{SipScope, classify};
+use crate::breaker::dial::{AutoDial, CarrierResponse, DialProgress, Refund, Refunds};
+use crate::breaker::{CallProvider, FailedItem};
+use crate::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow};
+use crate::ids::{CallId, LegId, TaskId};
+use crate::limits;
+use crate::state::{Deadline, State};
+use crate::time::TimeMs;
+use crate::trunk::UNREACHABLE;
+
+/// A leg of an automatic call that may have failed by the carrier's fault.
+struct Failure {
+    call: CallId,
+    task: Option<TaskId>,
+    dial: AutoDial,
+    leg: LegId,
+    dialled_at: TimeMs,
+    scope: SipScope,
+    reason: String,
+    retry_after_ms: u64,
+}
+
+/// What other calls say about a failed item.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Evidence {
+    /// The trunk has accepted no call since the item first failed.
+    None,
+    /// It has, but other items fail too, or the carrier may be throttling.
+    Inconclusive,
+    /// Only items fail that an outage has hit before.
+    Weak,
+    /// It has failed before, and without any outage.
+    Strong,
+}
+
+impl State {
+    /// Notes a response on the current leg of an automatic call.
+    pub(crate) fn carrier_responded(
+        &mut self,
+        id: CallId,
+        leg: LegId,
+        response: CarrierResponse,
+    ) -> Option<()> {
+        let now = self.meta.now;
+        let call = self.calls.get(&id)?;
+        let key = breaker_of(call, call.leg(leg).filter(|leg| leg.is_live())?)?;
+        let dial = self
+            .auto_dial_mut(id)
+            .filter(|dial| dial.progress.leg == leg)?;
+        if let CarrierResponse::Final(mut text, retry_after_s) = response {
+            text.truncate(text.floor_char_boundary(limits::CARRIER_TEXT_BYTES));
+            dial.progress.response = Some((text, retry_after_s));
+            return Some(());
+        }
+        dial.progress.has_progress = true;
+        dial.refund.take_if(|refund| !refund.has_rung);
+        if response == CarrierResponse::Ringing {
+            let since = *dial.progress.ringing_at.get_or_insert(now);
+            if self.breakers.contains_key(&key) {
+                self.set_deadline(since.plus(limits::RINGING_PROOF_MS), Deadline::Call(id));
+            }
+        }
+        Some(())
+    }
+
+    /// Counts a leg that has kept ringing as accepted.
+    pub(crate) fn confirm_ringing(&mut self, id: CallId) -> Option<()> {
+        let call = self.calls.get(&id)?;
+        let progress = &call.auto_dialling()?.progress;
+        let leg = call
+            .leg(progress.leg)
+            .filter(|leg| leg.is_live() && has_rung(progress, self.meta.now))?;
+        let (key, accepted) = (breaker_of(call, leg)?, (leg.id, leg.started_at));
+        self.accept_leg(&key, accepted)
+    }
+
+    /// Judges the answer (`None`) or the failure of a call's last leg on a trunk.
+    pub(crate) fn judge_trunk_leg(
+        &mut self,
+        id: CallId,
+        leg: LegId,
+        cause: Option<Cause>,
+    ) -> Option<()> {
+        let call = self.calls.get(&id)?;
+        let row = call.leg(leg)?;
+        let (key, dialled_at) = (breaker_of(call, row)?, row.started_at);
+        let Some(dial) = call.auto_dialling() else {
+            // A manual call can only close the breaker.
+            cause.is_none().then_some(())?;
+            return self.accept_leg(&key, (leg, dialled_at));
+        };
+        let progress = Some(&dial.progress).filter(|progress| progress.leg == leg);
+        let progress = progress.cloned().unwrap_or_default();
+        let (scope, reason) = match cause {
+            Some(cause) => diagnose(row, &progress, cause, row.ended_at.unwrap_or(self.meta.now))?,
+            None => (SipScope::Callee, String::new()),
+        };
+        let is_connected = cause.is_none() && !row.late;
+        let refund = if scope == SipScope::Callee {
+            self.accept_leg(&key, (leg, dialled_at));
+            None
+        } else {
+            let seconds = progress
+                .response
+                .and_then(|(_, seconds)| seconds)
+                .filter(|_| scope != SipScope::Ambiguous);
+            let failure = Failure {
+                call: id,
+                task: call.task.as_ref().map(|task| task.id),
+                dial: dial.clone(),
+                leg,
+                dialled_at,
+                scope,
+                reason,
+                retry_after_ms: (u64::from(seconds.unwrap_or(0)) * 1_000)
+                    .min(limits::CARRIER_RETRY_AFTER_MAX_MS),
+            };
+            self.assign_blame(&key, &failure)
+        };
+        let dial = self
+            .auto_dial_mut(id)
+            .filter(|dial| is_connected || dial.progress.leg == leg)?;
+        (dial.progress.is_answered, dial.progress.has_failed) =
+            (is_connected, scope != SipScope::Callee);
+        // A call that was cancelled for its bot keeps that refund.
+        dial.refund = dial.refund.take().filter(|kept| kept.has_rung).or(refund);
+        Some(())
+    }
+
+    fn accept_leg(&mut self, key: &BreakerKey, accepted: (LegId, TimeMs)) -> Option<()> {
+        self.breakers
+            .get(key)
+            .filter(|row| row.accepted < Some(accepted))?;
+        let row = self.breaker_mut(key);
+        row.accepted = Some(accepted);
+        row.streak.retain(|failed| failed.leg > accepted.0);
+        if row.streak.is_empty() {
+            self.close_breaker(key);
+        }
+        Some(())
+    }
+
+    /// Returns the refund, or `None` if the item spends an attempt.
+    fn assign_blame(&mut self, key: &BreakerKey, failure: &Failure) -> Option<Refund> {
+        let Failure { dial, scope, .. } = failure;
+        let evidence = self
+            .evidence_against(key, failure)
+            .unwrap_or(Evidence::None);
+        let strikes_max = match (evidence, scope) {
+            (Evidence::None | Evidence::Inconclusive, _) | (Evidence::Weak, SipScope::Account) => {
+                None
+            }
+            (_, SipScope::Ambiguous) => Some(1),
+            (Evidence::Weak, _) => Some(limits::STRIKES_AFTER_OUTAGE),
+            (Evidence::Strong, _) => Some(limits::STRIKES),
+        };
+        let refunds = Refunds {
+            first: dial.refunds.first.or(Some(failure.call)),
+            count: dial.refunds.count.saturating_add(1),
+            strikes: dial.refunds.strikes + u32::from(strikes_max.is_some()),
+            ..dial.refunds
+        };
+        let streak = &mut self.breaker_mut(key).streak;
+        let is_alone =
+            *scope != SipScope::Account && streak.iter().all(|one| one.item == dial.item);
+        if strikes_max.is_some_and(|max| refunds.strikes >= max)
+            || is_alone && refunds.count > limits::LONE_REFUNDS
+        {
+            streak.retain(|one| one.item != dial.item);
+            if streak.is_empty() {
+                self.close_breaker(key);
+            }
+            return None;
+        }
+        if evidence != Evidence::Strong {
+            self.extend_streak(key, failure, evidence != Evidence::None);
+        }
+        let is_open = self.breakers.get(key)?.open.is_some();
+        // A task is charged now, and refunded if the streak grows. A callback or fax may be gone by then, so it gets
+        // its first refund in advance.
+        let is_charged = *scope == SipScope::Ambiguous
+            && !is_open
+            && (failure.task.is_some() || refunds.count > 1);
+        (!is_charged).then(|| Refund {
+            refunds,
+            delay_ms: if is_open {
+                1
+            } else {
+                limits::REFUND_BACKOFF.delay_ms(dial.refunds.count)
+            },
+            reason: format!("{}: {}", key.1, failure.reason),
+            has_rung: false,
+        })
+    }
+
+    fn evidence_against(&self, key: &BreakerKey, failure: &Failure) -> Option<Evidence> {
+        let (row, first) = (self.breakers.get(key)?, failure.dial.refunds.first?);
+        let (_, accepted_at) = row
+            .accepted
+            .filter(|(leg, _)| leg.index() >= first.index())?;
+        // The carrier may limit calls per second, or concurrent calls.
+        let may_throttle = failure.dialled_at.since(accepted_at) < 1_000
+            || self.automatic_legs(key).any(|leg| leg < failure.leg);
+        Some(
+            if may_throttle
+                || row
+                    .streak
+                    .iter()
+                    .any(|one| !one.is_suspect && one.item != failure.dial.item)
+            {
+                Evidence::Inconclusive
+            } else if row
+                .outage_leg
+                .is_some_and(|leg| leg.index() >= first.index())
+            {
+                Evidence::Weak
+            } else {
+                Evidence::Strong
+            },
+        )
+    }
+
+    /// Adds a failure to the streak, which may open the breaker or delay its next probe.
+    fn extend_streak(&mut self, key: &BreakerKey, failure: &Failure, is_suspect: bool) {
+        let (now, is_ambiguous) = (self.meta.now, failure.scope == SipScope::Ambiguous);
+        let row = self.breaker_mut(key);
+        if row.accepted.is_some_and(|(leg, _)| leg > failure.leg) {
+            return;
+        }
+        row.add_failure(FailedItem {
+            item: failure.dial.item,
+            leg: failure.leg,
+            certain: usize::from(!is_ambiguous && !is_suspect),
+            is_suspect,
+            charged: failure
+                .task
+                .filter(|_| is_ambiguous)
+                .map(|task| (task, failure.call)),
+        });
+        let (was_open, legs) = (row.open.is_some(), row.tripping_legs());
+        // A call in between that has no result yet may still break the streak.
+        let is_tripped = legs.is_some_and(|(first, last)| {
+            !self
+                .automatic_legs(key)
+                .any(|leg| first < leg && leg < last)
+        });
+        if !was_open && !is_tripped && failure.retry_after_ms == 0 {
+            return;
+        }
+        let open = self.open_breaker(key, &failure.reason);
+        if was_open && failure.dial.probe.clone().map(CallProvider::Trunk).as_ref() == Some(&key.1)
+        {
+            open.probes = open.probes.saturating_add(1);
+            let stretched = (now.since(open.since) / 10).min(limits::PROBE_DELAY_MAX_MS);
+            open.probe_at = now.plus(limits::PROBE_BACKOFF.delay_ms(open.probes).max(stretched));
+        }
+        open.probe_at = open.probe_at.max(now.plus(failure.retry_after_ms));
+    }
+
+    /// The live legs of automatic calls on a trunk.
+    fn automatic_legs<'a>(&'a self, key: &'a BreakerKey) -> impl Iterator<Item = LegId> + 'a {
+        self.calls.values().filter_map(move |call| {
+            let leg = call.leg(call.auto_dial.as_ref()?.progress.leg)?;
+            (leg.is_live() && breaker_of(call, leg)? == *key).then_some(leg.id)
+        })
+    }
+}
+
+fn breaker_of(call: &CallRow, leg: &LegRow) -> Option<BreakerKey> {
+    let LegRole::Trunk(name, _) = &leg.role else {
+        return None;
+    };
+    Some(trunk_key(&(call.tenant.clone(), name.clone())))
+}
+
+fn has_rung(progress: &DialProgress, now: TimeMs) -> bool {
+    progress
+        .ringing_at
+        .is_some_and(|at| now.since(at) >= limits::RINGING_PROOF_MS)
+}
+
+/// The scope and the text of a leg's failure; `None` if it says nothing about the trunk.
+fn diagnose(
+    leg: &LegRow,
+    progress: &DialProgress,
+    cause: Cause,
+    at: TimeMs,
+) -> Option<(SipScope, String)> {
+    let (age_ms, response) = (at.since(leg.started_at), progress.response.as_ref());
+    let is_cancelled = leg.want != DesiredLegState::Alert || cause.status == 487;
+    if has_rung(progress, at) || progress.has_progress && (is_cancelled || cause.status == 408) {
+        return Some((SipScope::Callee, String::new()));
+    }
+    if is_cancelled {
+        return (response.is_some() && age_ms >= limits::NO_PROGRESS_MS).then(|| {
+            (
+                SipScope::Ambiguous,
+                "no progress after 100 Trying".to_owned(),
+            )
+        });
+    }
+    let reason = match (response, cause) {
+        (Some((text, _)), _) => text.clone(),
+        (None, UNREACHABLE) => {
+            return Some((SipScope::Account, "DNS, TCP or TLS failure".to_owned()));
+        }
+        (None, Cause::SILENCE) => "no response".to_owned(),
+        (None, _) => format!("SIP {}, Q.850 cause {}", cause.status, cause.q850),
+    };
+    let is_instant = !progress.has_progress && age_ms < limits::INSTANT_REJECTION_MS;
+    let has_retry_after = response.is_some_and(|(_, seconds)| seconds.is_some());
+    Some((classify(cause, is_instant, has_retry_after), reason))
+}

@@ -1,0 +1,63 @@
+//! Limits of the circuit breakers of trunks and bots, and of `cps_out`.
+
+use strowger_types::backoff::Backoff;
+
+/// Consecutive failures that open a breaker.
+pub const BREAKER_FAILURES: usize = 3;
+
+/// Failed items that a breaker remembers; the oldest is dropped.
+pub const BREAKER_STREAK: usize = 32;
+
+/// The delay before a probe, by failed probes.
+pub const PROBE_BACKOFF: Backoff = Backoff::from_secs(2, 30);
+
+/// A probe may ring an agent, so a long outage stretches the delay to a tenth of its age, up to this, ms.
+pub const PROBE_DELAY_MAX_MS: u64 = 300_000;
+
+/// A probe without a result is followed by another after this time, ms.
+pub const PROBE_TIMEOUT_MS: u64 = 10_000;
+
+/// The longest `Retry-After` that is honoured, ms.
+pub const CARRIER_RETRY_AFTER_MAX_MS: u64 = 3_600_000;
+
+/// After a breaker closes, the dial rate starts at one call per second and doubles this often, ms.
+pub const SLOW_START_STEP_MS: u64 = 5_000;
+
+/// Steps until the rate is unlimited again.
+pub const SLOW_START_STEPS: u64 = 6;
+
+/// The window of `cps_out`, ms: a second, plus a margin for the jitter between commit and INVITE.
+pub const CPS_OUT_WINDOW_MS: u64 = 1_100;
+
+/// A caller waits this long for `cps_out`, and then gets congestion, ms.
+pub const CPS_OUT_WAIT_MS: u64 = 10_000;
+
+/// Held work is checked again after this time at the latest, ms.
+pub const DIAL_RECHECK_MS: u64 = 2_000;
+
+/// Ringing proves a trunk after this time, since some carriers send 180 before they route a call, ms.
+pub const RINGING_PROOF_MS: u64 = 1_000;
+
+/// A 480 or 603 within this time and without progress may be the carrier's, ms.
+pub const INSTANT_REJECTION_MS: u64 = 2_000;
+
+/// So may a call that we cancel after this time without progress, ms.
+pub const NO_PROGRESS_MS: u64 = 14_000;
+
+/// The delay before a refunded item is redialled, by earlier refunds.
+pub const REFUND_BACKOFF: Backoff = Backoff::from_secs(1, 30);
+
+/// Refunds of an item that fails alone, without other calls to compare it with. Then it spends an attempt.
+pub const LONE_REFUNDS: u32 = 20;
+
+/// Further failures that cost an item an attempt once the trunk has accepted other calls.
+pub const STRIKES: u32 = 2;
+
+/// The same if the breaker has opened since the item first failed: the carrier may be flapping.
+pub const STRIKES_AFTER_OUTAGE: u32 = 6;
+
+/// Refunds in a row of calls that disturbed the callee. Further ones spend attempts.
+pub const RUNG_REFUNDS: u32 = 3;
+
+/// The callee of a call that was lost with its node is redialled after this time, ms.
+pub const LOST_REDIAL_MS: u64 = 15_000;

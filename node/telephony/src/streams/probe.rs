@@ -1,0 +1,143 @@
+//! Probes the bots whose breakers are open, with sessions that have no caller. The leader does it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_actors::wake::WakeHub;
+use strowger_core::breaker::CallProvider;
+use strowger_core::ids::CallId;
+use strowger_core::ivr::flow::bot::BotFailure;
+use strowger_core::limits::PROBE_BACKOFF;
+use strowger_core::state::TenantKey;
+use strowger_core::state::command::Command;
+use tokio::sync::watch;
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{Instant, timeout};
+
+use super::connection::{Connection, Failure};
+use super::protocol::{self, Request};
+use super::{Stream, bot, clear_alarm, runtime};
+use crate::Shared;
+
+/// One frame of µ-law silence.
+const SILENCE: [u8; 160] = [0xFF; 160];
+const FRAME: Duration = Duration::from_millis(20);
+/// How long a bot without `first_audio_s` has to keep the session open, ms.
+const QUIET_MS: u64 = 2_000;
+const COMMIT: Duration = Duration::from_secs(5);
+
+/// Runs a prober for each open breaker, and clears this node's alarm when it closes.
+pub(crate) async fn run(shared: Arc<Shared>, wakes: WakeHub) {
+    let (mut changes, mut tasks) = (wakes.cluster(), JoinSet::new());
+    let mut probers = BTreeMap::<TenantKey<String>, AbortHandle>::new();
+    loop {
+        let open = open_bots(&shared);
+        probers.retain(|bot, prober| {
+            if !open.contains(bot) {
+                prober.abort();
+                clear_alarm(&shared, &format!("bot:{}", bot.1));
+            }
+            open.contains(bot) && !prober.is_finished()
+        });
+        for bot in open {
+            probers.entry(bot.clone()).or_insert_with(|| {
+                tasks.spawn_on(
+                    keep_probing(Arc::clone(&shared), bot, wakes.site()),
+                    runtime(&shared),
+                )
+            });
+        }
+        tokio::select! {
+            Ok(()) = changes.changed() => {}
+            Some(_) = tasks.join_next() => {}
+            else => return,
+        }
+    }
+}
+
+fn open_bots(shared: &Shared) -> Vec<TenantKey<String>> {
+    let state = shared.state.read();
+    let open = state.breakers.values().filter(|row| row.open.is_some());
+    open.filter_map(|row| match &row.provider {
+        CallProvider::Bot(name) => Some((row.tenant.clone(), name.clone())),
+        CallProvider::Trunk(_) => None,
+    })
+    .collect()
+}
+
+async fn keep_probing(shared: Arc<Shared>, bot: TenantKey<String>, mut site: watch::Receiver<u64>) {
+    site.mark_unchanged();
+    for probes in 0..u32::MAX {
+        if let Ok(Err(_)) = timeout(PROBE_BACKOFF.delay(probes), site.changed()).await {
+            return;
+        }
+        let planned = plan(&shared, &bot).filter(|_| shared.cluster.is_caught_up_leader());
+        let Some((stream, needs_audio)) = planned else {
+            continue;
+        };
+        if let Err((_, reason)) = probe(&stream, needs_audio).await {
+            stream.raise_alarm(&format!(
+                "{reason}; its campaigns wait until a probe succeeds"
+            ));
+        } else {
+            // If the commit fails, the next probe repeats it.
+            let recovered = Command::BotRecovered(bot.0.clone(), bot.1.clone());
+            let _ = shared.commands.propose(&recovered, COMMIT).await;
+        }
+    }
+}
+
+/// The probe's session, and whether the bot has to speak in it.
+fn plan(shared: &Arc<Shared>, (tenant, name): &TenantKey<String>) -> Option<(Stream, bool)> {
+    let state = shared.state.read();
+    let spec = state.site(tenant)?.bots.get(name)?.clone();
+    let breaker = state
+        .breakers
+        .get(&(tenant.clone(), CallProvider::Bot(name.clone())))?;
+    let needs_audio = breaker.open.as_ref()?.needs_audio && spec.first_audio_ms > 0;
+    let own = [("probe", "true"), ("from_number", ""), ("to_number", "")];
+    let mut parameters = spec.parameters.clone();
+    parameters.extend(own.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    let stream = Stream {
+        shared: Arc::clone(shared),
+        integration: format!("bot:{name}"),
+        spec,
+        tenant: tenant.clone(),
+        call: CallId::default(),
+        epoch: 0,
+        parameters,
+    };
+    Some((stream, needs_audio))
+}
+
+async fn probe(stream: &Stream, needs_audio: bool) -> Result<(), Failure> {
+    let mut connection = Connection::open(stream, &["inbound"]).await?;
+    let until = Instant::now() + Duration::from_millis(stream.spec.first_audio_ms.max(QUIET_MS));
+    let result = responds(&mut connection, until).await;
+    connection.close(false, None);
+    (result? || !needs_audio)
+        .then_some(())
+        .ok_or_else(bot::no_first_audio)
+}
+
+/// Streams silence until the bot sends audio, data or a handover.
+async fn responds(connection: &mut Connection, until: Instant) -> Result<bool, Failure> {
+    let (mut ticks, mut frames) = (tokio::time::interval(FRAME), 0);
+    while Instant::now() < until {
+        tokio::select! {
+            message = connection.receive() => {
+                let message = message?.ok_or_else(bot::closed_unheard)?;
+                let request = protocol::parse(&message).map_err(|why| (BotFailure::InvalidMessage, why))?;
+                if matches!(request, Request::Media(_) | Request::Data(_) | Request::Handover(_)) {
+                    return Ok(true);
+                }
+            }
+            _ = ticks.tick() => {
+                connection.send(|writer| writer.media("inbound", frames, &SILENCE)).await?;
+                frames += 1;
+            }
+        }
+    }
+    Ok(false)
+}
