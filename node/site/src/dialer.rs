@@ -42,7 +42,7 @@ pub(super) const DIALER: &[CampaignKey] = &[
     CampaignKey::flag(
         "local_hours",
         "true",
-        "apply `hours` in the time zone of the callee's number; on by default unless `pace` is `preview` or `progressive`",
+        "apply `hours` in the time zone of the callee's number; on by default, except for `preview` and `progressive` outside country code 1",
         |campaign| &mut campaign.dialer.local_hours,
     ).since(2),
     CampaignKey::number(
@@ -93,7 +93,9 @@ impl SiteReader<'_> {
             );
         }
         if part.key_location("local_hours").is_none() {
-            spec.dialer.local_hours = !rings_agent_first(spec);
+            // 16 CFR 310.4(c) goes by the callee's local time, whatever the pacing.
+            spec.dialer.local_hours =
+                !rings_agent_first(spec) || self.read.site.numbering.country == "1";
         }
         let zones = &mut self.read.site.records.callee_zones.0;
         if spec.dialer.local_hours && zones.is_empty() {
