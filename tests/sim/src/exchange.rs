@@ -634,6 +634,7 @@ impl World {
                 }
             }
             FromPhone::Ringing if !entry.answered => {
+                self.report_ringing((node, life), entry.call, leg);
                 let event = LegEvent::Alerting { early_media: false };
                 self.report(node, life, leg, event);
             }

@@ -49,6 +49,7 @@ mod actors;
 mod admission;
 mod agreement;
 mod apply_faults;
+mod carrier;
 mod chance;
 mod channels;
 mod checks;

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use strowger_core::ids::LegId;
 use strowger_core::ivr::speech::DtmfDigit;
 
+use crate::carrier::OUTAGE_STATUS;
 use crate::customers;
 use crate::exchange::{FromExchange, SOUND, repeat_after};
 use crate::site;
@@ -485,6 +486,9 @@ impl World {
             phone.fars.push(number);
         }
         self.note(&format!("far end {number} at {name} is rung, busy: {busy}"));
+        if name.starts_with("beyond ") && self.is_carrier_down() {
+            return self.after(5, Event::Habit(number, Habit::Refuse(OUTAGE_STATUS)));
+        }
         let agent = name.contains("agent");
         let draw = if self.calm {
             0

@@ -102,6 +102,11 @@ pub fn site(plan: &Plan, version: u64, level: u32) -> Site {
         channels::extend(&mut site);
         customers::site::add_predictive_campaign(&mut site);
     }
+    if plan.customers > 0 && level >= 3 {
+        for trunk in site.trunks.values_mut() {
+            trunk.cps_out = crate::carrier::CPS_OUT;
+        }
+    }
     // An agent ID and an extension that are removed and reused.
     if level >= 3 && version % 2 == 1 {
         let extension = Extension::from(TEMP_EXTENSION);

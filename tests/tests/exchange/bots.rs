@@ -266,6 +266,9 @@ fn failing_bot_sends_the_caller_to_otherwise() {
     let call = scene.call();
     drop(scene.accept());
     scene.falls_back(&call, "dropped the connection");
+    let (call, mut bot) = (scene.call(), scene.accept());
+    bot.socket.close(None).expect("open");
+    scene.falls_back(&call, "dropped the connection");
     let call = scene.call();
     drop(incoming(&scene.server));
     scene.falls_back(&call, "was unreachable");
@@ -282,7 +285,11 @@ fn failing_bot_sends_the_caller_to_otherwise() {
     );
 
     scene.configure("url = 'ws://SERVER'\nfirst_audio_s = 1");
-    let (call, _bot) = (scene.call(), scene.accept());
+    let (call, mut bot) = (scene.call(), scene.accept());
+    // The caller's tone counts as speech, which extends the timeout.
+    for _ in 0..100 {
+        bot.until("media");
+    }
     scene.falls_back(&call, "timed out");
 }
 

@@ -59,5 +59,5 @@ pub const STRIKES_AFTER_OUTAGE: u32 = 6;
 /// Refunds in a row of calls that disturbed the callee. Further ones spend attempts.
 pub const RUNG_REFUNDS: u32 = 3;
 
-/// The callee of a call that was lost with its node is redialled after this time, ms.
+/// A callback or fax that was lost with its node is redialled after this time, ms.
 pub const LOST_REDIAL_MS: u64 = 15_000;

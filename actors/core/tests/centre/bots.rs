@@ -5,7 +5,7 @@ use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::CallId;
 use strowger_core::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
 use strowger_core::site::{BotStep, FlowSpec, FlowStep, IvrTarget, Site, StreamSpec};
-use strowger_core::state::command::Observation;
+use strowger_core::state::command::{Action, Observation, Reply};
 
 use crate::harness::World;
 use crate::menu::{extension, flow, number, place, queue, sound, world};
@@ -110,4 +110,28 @@ fn hangup_is_self_service_only_after_the_bot_responded() {
         world.leaves(call);
         assert_eq!(world.cdr(call).disposition, expected);
     }
+}
+
+#[test]
+fn commands_transfer_and_hang_up_a_bots_caller() {
+    for (to, expected) in [
+        ("support", "queue support"),
+        ("queue:sales", "queue sales"),
+        ("1001", "extension 1001"),
+    ] {
+        let (mut world, call) = connected();
+        let transfer = |to: &str| Action::Transfer {
+            call,
+            to: to.to_owned(),
+            by: None,
+        };
+        assert_ne!(world.act(transfer("0123456")), Reply::Done);
+        assert_eq!(world.act(transfer(to)), Reply::Done);
+        assert_eq!(place(&world, call), expected);
+    }
+    let (mut world, call) = connected();
+    report(&mut world, call, 1, BotStatus::Active);
+    world.act(Action::Hangup { call });
+    world.run();
+    assert_eq!(world.cdr(call).disposition, Disposition::SelfService);
 }

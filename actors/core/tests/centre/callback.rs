@@ -38,7 +38,7 @@ pub fn world() -> World {
     World::with_site(site_with(|_| {}))
 }
 
-fn press(world: &mut World, call: CallId) {
+pub fn press(world: &mut World, call: CallId) {
     let leg = world.caller_leg(call);
     let key = DtmfDigit::parse('1').expect("a key");
     world.observe(call, vec![Observation::KeyPressed { leg, key }]);
@@ -424,7 +424,7 @@ fn a_customer_whom_we_had_called_is_called_back() {
     assert_eq!(world.row(call).calling_and_called(), ("1001", "0043199900"));
 }
 
-fn arrives_over_trunk(world: &mut World, from: Caller) -> CallId {
+pub fn arrives_over_trunk(world: &mut World, from: Caller) -> CallId {
     let row = world.state(|state| state.addresses[&address(1)].clone());
     let reply = world.propose(Command::CallArrived(CallArrived {
         tenant: tenant(),

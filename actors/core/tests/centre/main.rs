@@ -11,6 +11,7 @@ mod bans;
 mod blocklist;
 mod both_families;
 mod bots;
+mod breakers;
 mod call_data;
 mod callback;
 mod callback_hours;

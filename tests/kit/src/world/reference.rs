@@ -283,8 +283,10 @@ impl Before {
             assert!(own.count() <= 1, "{} has two attempts under way", row.id);
             let before = self.callbacks.get(&row.id);
             let attempts = before.map_or(0, |before| before.1);
-            assert!(attempts <= row.attempts && row.attempts <= attempts + 1);
-            if attempts == row.attempts {
+            let is_refunded =
+                row.from.extension.is_none() && row.is_dormant() && row.attempts + 1 == attempts;
+            assert!(is_refunded || attempts <= row.attempts && row.attempts <= attempts + 1);
+            if is_refunded || attempts == row.attempts {
                 continue;
             }
             let queue = (&row.tenant, &row.queue);

@@ -22,6 +22,7 @@ use strowger_core::state::{Deadline, State, decode_row};
 
 use super::books::{Books, Broken, is_outside};
 use super::{attribution, imports, site, sorting};
+use crate::carrier::{check_refunds, is_refundable};
 use crate::disk::Disk;
 use crate::site::tenant;
 use crate::world::World;
@@ -155,6 +156,7 @@ impl<'w> Accounts<'w> {
             .try_for_each(attribution::check)
             .map_err(|why| ("attribution", why))?;
         self.attempts().map_err(|why| ("attempts", why))?;
+        check_refunds(&self.tasks, self.records.values()).map_err(|why| ("refund", why))?;
         self.task_lists().map_err(|why| ("task-lists", why))?;
         self.cases().map_err(|why| ("cases", why))?;
         self.case_sums().map_err(|why| ("case-sums", why))?;
@@ -207,7 +209,7 @@ impl<'w> Accounts<'w> {
         Ok(())
     }
 
-    /// Each call in which a customer was dialled for a task is one of its attempts, and ended as that says.
+    /// Each call in which a customer was dialled for a task is one of its attempts unless refunded, and ended as that says.
     fn attempts(&self) -> Result<(), String> {
         let mut noted = 0;
         for task in &self.tasks {
@@ -218,7 +220,7 @@ impl<'w> Accounts<'w> {
             for attempt in &task.attempts {
                 let is_right = match self.records.get(&attempt.call) {
                     Some(record) => {
-                        noted += 1;
+                        noted += usize::from(!is_refundable(record));
                         is_as_recorded(attempt, record)
                     }
                     None => self.state.calls.contains_key(&attempt.call),
@@ -228,8 +230,9 @@ impl<'w> Accounts<'w> {
                 }
             }
         }
-        let is_dialled =
-            |record: &&CdrRow| record.task.is_some() && record.legs.iter().any(is_outside);
+        let is_dialled = |record: &&CdrRow| {
+            record.task.is_some() && !is_refundable(record) && record.legs.iter().any(is_outside)
+        };
         let dialled = self.records.values().filter(is_dialled).count();
         if dialled != noted {
             return Err(format!("{noted} attempts of {dialled} calls"));

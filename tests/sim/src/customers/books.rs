@@ -18,6 +18,7 @@ use strowger_core::state::engine::machine::{decode_command, decode_reply};
 use strowger_core::time::TimeMs;
 
 use super::site;
+use crate::carrier::{Carrier, is_refundable};
 use crate::plan::Plan;
 use crate::site::tenant;
 use crate::world::World;
@@ -48,6 +49,8 @@ pub struct Books {
     pub erased: BTreeSet<CustomerId>,
     /// Cases at the end of the run.
     pub cases: usize,
+    /// The trunk over which they are dialled.
+    pub carrier: Carrier,
 }
 
 impl World {
@@ -93,6 +96,7 @@ impl World {
                 self.count("surplus calls");
             }
         }
+        self.check_carrier(state);
         if let Err((property, why)) = self.books.judge(&self.plan, records, state) {
             self.broken(property, why);
         }
@@ -171,6 +175,11 @@ impl Books {
                 .any(|outcome| outcome.name == site::REFUSES)
             {
                 self.opt_out(task.number, state.meta.now);
+            }
+            if is_refundable(record)
+                && let Some(tries) = self.tries.get_mut(&task.id)
+            {
+                *tries = tries.saturating_sub(1);
             }
             let has_agreed = self.agreed.remove(&task.id);
             let is_dialled = record.legs.iter().any(is_outside);

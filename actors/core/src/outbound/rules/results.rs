@@ -76,7 +76,12 @@ impl State {
         self.collect_answers(&mut task, &cdr.data);
         // An agent, a survey answer or an outcome settles the task in spite of the failure.
         let is_unsettled = !self.has_reached_callee(&task, cdr) && task.outcome().is_none();
-        if let Some(refund) = refund.filter(|_| is_unsettled) {
+        if let Some(mut refund) = refund.filter(|_| is_unsettled) {
+            if cdr.disposition == Disposition::NodeLost {
+                // The phone may have rung, and nobody is called twice in a row.
+                let spec = self.campaign_spec(&(task.tenant.clone(), task.campaign.clone()));
+                refund.delay_ms = spec.map_or(limits::TASK_REST_MS, |spec| spec.pause_ms);
+            }
             self.refund_task(&mut task, cdr.call, &refund);
             return self.write_task(rows, Some(&before), task);
         }

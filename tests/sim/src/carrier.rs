@@ -1,0 +1,142 @@
+//! Carrier outages, and the invariants of breakers and `cps_out`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use strowger_actors::ports::LegEvent;
+use strowger_core::breaker::dial::CarrierResponse;
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::{Disposition, LegRole, LegRow};
+use strowger_core::ids::{CallId, LegId, TaskId};
+use strowger_core::outbound::task::Task;
+use strowger_core::state::State;
+use strowger_core::trunk::is_failover_status;
+
+use crate::site::tenant;
+use crate::world::World;
+
+/// The response during an outage. No simulated phone sends it.
+pub const OUTAGE_STATUS: u16 = 429;
+/// The trunk's limit in seeds with customers.
+pub const CPS_OUT: u32 = 2;
+const CYCLE_MS: u64 = 70_000;
+const OUTAGE_MS: u64 = 20_000;
+
+/// What the checker has seen of the trunk.
+#[derive(Debug, Default)]
+pub struct Carrier {
+    /// The breaker was open after the previous entry.
+    was_open: bool,
+    /// Live automatic calls that have been dialled.
+    dialled: BTreeSet<CallId>,
+}
+
+impl World {
+    /// True while the carrier rejects every call.
+    pub fn is_carrier_down(&self) -> bool {
+        let phase = (self.now() + self.plan.seed % 70 * 1_000) % CYCLE_MS;
+        self.plan.customers > 0 && !self.calm && phase < OUTAGE_MS
+    }
+
+    /// Reports a 180 on the trunk leg of an automatic call, as the daemon does.
+    pub fn report_ringing(&mut self, (node, life): (u64, u64), call: CallId, leg: LegId) {
+        let is_automatic = self.life(node, life).is_some_and(|own| {
+            let state = own.state.read();
+            let dial = state.calls.get(&call).and_then(|call| call.auto_dialling());
+            dial.is_some_and(|dial| dial.progress.leg == leg)
+        });
+        if is_automatic {
+            self.report(node, life, leg, LegEvent::Carrier(CarrierResponse::Ringing));
+        }
+    }
+
+    /// While the breaker is open, only probes are dialled; and automatic calls keep to `cps_out`.
+    pub fn check_carrier(&mut self, state: &State) {
+        let trunk = (tenant(), "out".into());
+        let is_open = state.trunk_outage(&trunk).is_some();
+        let was_open = std::mem::replace(&mut self.books.carrier.was_open, is_open);
+        if is_open && !was_open {
+            self.count("breakers opened");
+        }
+        let (before, mut recent) = (std::mem::take(&mut self.books.carrier.dialled), 0);
+        for call in state.calls.values() {
+            let first = trunk_legs(&call.legs).min_by_key(|leg| leg.id);
+            let Some((dial, leg)) = call.auto_dialling().zip(first) else {
+                continue;
+            };
+            self.books.carrier.dialled.insert(call.id);
+            let applied_at = state.sites.get(&trunk.0).map(|row| row.applied_at);
+            recent += u32::from(
+                state.meta.now.since(leg.started_at) < 1_000 && Some(leg.started_at) > applied_at,
+            );
+            if was_open && is_open && dial.probe.is_none() && !before.contains(&call.id) {
+                self.broken(
+                    "breaker",
+                    format!("{} was dialled through an open breaker", call.id),
+                );
+            }
+        }
+        let limit = state
+            .site(&trunk.0)
+            .and_then(|site| site.trunks.get(&trunk.1));
+        if limit.is_some_and(|spec| spec.cps_out > 0 && recent > spec.cps_out) {
+            self.broken(
+                "cps-out",
+                format!("{recent} automatic calls began within a second"),
+            );
+        }
+    }
+}
+
+fn trunk_legs(legs: &[LegRow]) -> impl Iterator<Item = &LegRow> {
+    legs.iter()
+        .filter(|leg| matches!(leg.role, LegRole::Trunk(..)))
+}
+
+/// The final status of a call's last trunk leg, if that was not answered.
+fn rejection(record: &CdrRow) -> Option<u16> {
+    let last = trunk_legs(&record.legs).max_by_key(|leg| leg.id)?;
+    last.cause
+        .filter(|_| last.answered_at.is_none())
+        .map(|cause| cause.status)
+}
+
+/// True for a call that a carrier or a node may have failed.
+pub fn is_refundable(record: &CdrRow) -> bool {
+    rejection(record).is_some_and(|status| {
+        record.disposition == Disposition::NodeLost || is_failover_status(status) || status == 603
+    })
+}
+
+/// A call that an outage rejected is no attempt, unless its task had failed twice before, as a bad number would.
+pub fn check_refunds<'r>(
+    tasks: &[Task],
+    records: impl Iterator<Item = &'r CdrRow>,
+) -> Result<(), String> {
+    let mut failures = BTreeMap::<TaskId, u32>::new();
+    for record in records.filter(|record| is_refundable(record)) {
+        // Only calls of level 3 have their campaign's queue.
+        let Some(own) = record.task.as_ref().filter(|own| own.queue.is_some()) else {
+            continue;
+        };
+        let count = failures.entry(own.id).or_default();
+        *count += 1;
+        let is_spent = tasks.iter().any(|task| {
+            task.state.as_str() != "never"
+                && task
+                    .attempts
+                    .iter()
+                    .any(|one| one.call == record.call && one.outcome.is_none())
+        });
+        if is_spent
+            && *count <= 2
+            && record.cause.status == OUTAGE_STATUS
+            && rejection(record) == Some(OUTAGE_STATUS)
+        {
+            return Err(format!(
+                "{} spent an attempt on {} during an outage",
+                own.id, record.call
+            ));
+        }
+    }
+    Ok(())
+}
