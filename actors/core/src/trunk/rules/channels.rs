@@ -19,7 +19,7 @@ use crate::number::E164;
 use crate::operations::event::Value;
 use crate::pbx::dial_plan::{hairpin_trunk, outbound_route};
 use crate::security::spending::{Limit, Payer};
-use crate::site::{Site, uri_at};
+use crate::site::{RouteSpec, Site, uri_at};
 use crate::state::{Deadline, State, TenantKey};
 use crate::trunk::{
     TrunkReachability, TrunkRow, is_carrier_rejection, is_failover_status, weighted_order,
@@ -282,13 +282,8 @@ impl State {
             return Err(DialOutError::Tried);
         };
         let tenant = call.tenant.clone();
-        // The customer of a callback has dialled nothing in this call, and is called over any trunk.
-        let back = hairpin_trunk(&call.from, &call.to, &to).filter(|_| call.callback.is_none());
-        let back = back.cloned();
+        let trunks = usable_trunks(&site, rule, call, &to);
         let is_emergency = call.emergency.is_some();
-        let task = call.task.as_ref().filter(|_| call.is_dialling_task());
-        let campaign = task.and_then(|task| site.campaign(&task.campaign));
-        let only = campaign.and_then(|spec| spec.trunk.as_ref());
         let tried = call.ways_tried().ok_or(DialOutError::Tried)?;
         let outgoing = self.billable_call(&site, call, (number.as_str(), forwarded.as_ref()));
         self.enforce_spending_limits(&outgoing)
@@ -296,11 +291,6 @@ impl State {
         let mut limited = BTreeMap::new();
         let mut full = BTreeSet::new();
         let (mut is_barred, mut slots) = (false, BTreeSet::new());
-        let mut trunks = weighted_order(&rule.trunks, id.0);
-        trunks.retain(|name| Some(*name) != back.as_ref());
-        if only.is_some() {
-            trunks.retain(|name| Some(*name) == only);
-        }
         // Destinations that are down are tried when no other is left.
         let twice = [false, true].into_iter();
         for (avoided, name) in
@@ -575,4 +565,21 @@ impl State {
             Err(DialOutError::Limited(limit)) => Some((Disposition::Rejected, limit.cause())),
         }
     }
+}
+
+/// The trunks of a route that a call may use, in the order in which it tries them.
+fn usable_trunks<'r>(
+    site: &Site,
+    rule: &'r RouteSpec,
+    call: &CallRow,
+    to: &str,
+) -> Vec<&'r TrunkName> {
+    // The customer of a callback has dialled nothing in this call, and is called over any trunk.
+    let back = hairpin_trunk(&call.from, &call.to, to).filter(|_| call.callback.is_none());
+    let task = call.task.as_ref().filter(|_| call.is_dialling_task());
+    let campaign = task.and_then(|task| site.campaign(&task.campaign));
+    let only = campaign.and_then(|spec| spec.trunk.as_ref());
+    let mut trunks = weighted_order(&rule.trunks, call.id.0);
+    trunks.retain(|name| Some(*name) != back && only.is_none_or(|only| only == *name));
+    trunks
 }
