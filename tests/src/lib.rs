@@ -35,6 +35,7 @@ pub mod light_talks;
 pub mod lone;
 pub mod machines;
 pub mod manual;
+pub mod mock_server;
 pub mod name_server;
 pub mod netstring;
 pub mod network;
