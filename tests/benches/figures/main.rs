@@ -12,6 +12,7 @@ mod compare;
 mod gap;
 mod idle;
 mod import;
+mod jobs;
 mod pacing;
 mod queue;
 mod rehearse;
@@ -33,7 +34,7 @@ const CALL_RATE: u32 = 50;
 /// A name for `ONLY`, and the function that appends its section.
 type Part = (&'static str, fn(&mut String));
 
-const PARTS: [Part; 15] = [
+const PARTS: [Part; 16] = [
     ("compare", compare::measure),
     ("centre", centre::measure),
     ("chat", chat::measure),
@@ -43,6 +44,7 @@ const PARTS: [Part; 15] = [
     ("queue", queue::measure),
     ("ami", ami::measure),
     ("backup", backup::measure),
+    ("jobs", jobs::measure),
     ("clients", clients::measure),
     ("pacing", pacing::measure),
     ("rehearse", rehearse::measure),
