@@ -56,14 +56,14 @@ test-build:
 
 # The slow tests, in parts of under 30 minutes. PART names some of them, and ONLY=WORD selects tests by
 # module or name. A test joins a part through the reason of its #[ignore] attribute.
-PARTS := crates scenarios failover browser interop core sim load
+PARTS := crates scenarios failover providers browser interop core sim load
 OF_PART = --ignored-by 'make test-long PART=$*' --only '$(ONLY)'
 test-long:
 	$(if $(filter-out $(PARTS),$(PART)),$(error unknown PART "$(PART)": use $(PARTS)))
 	@packaging/setup.sh test
 	@packaging/test-long.sh '$(ONLY)' $(or $(PART),$(PARTS))
 
-test-long-crates test-long-scenarios test-long-failover test-long-browser test-long-interop: test-long-%:
+test-long-crates test-long-scenarios test-long-failover test-long-providers test-long-browser test-long-interop: test-long-%:
 	$(DEV) $(TESTS) --workspace --tests --test-threads $(THREADS) $(OF_PART)
 
 test-long-core test-long-sim: test-long-%:
@@ -149,7 +149,7 @@ else
 endif
 
 # Runs the benchmarks and writes docs/reference/benchmarks.md. ONLY prints one of them instead: compare,
-# centre, chat, bots, gap, takeover, queue, clients, pacing, media, idle or import. FROM=COMMIT adds that build to compare and idle.
+# centre, chat, bots, gap, takeover, queue, jobs, clients, pacing, media, idle or import. FROM=COMMIT adds that build to compare and idle.
 bench:
 	@packaging/setup.sh bench
 	from=$(if $(FROM),$$(packaging/programs-of.sh "$(FROM)" "$(OUT)")) && \

@@ -1,9 +1,9 @@
 //! Fax termination: negotiation, retries, delivery and node failure.
 
 mod asterisk;
-mod gateway;
+pub mod gateway;
 mod modem;
-mod pages;
+pub mod pages;
 
 use std::fs;
 use std::sync::mpsc::Receiver;

@@ -91,6 +91,7 @@ mod phones;
 mod planning;
 mod power_cut;
 mod prompt_packs;
+mod provider_faults;
 mod provisioning;
 mod public;
 mod quality;

@@ -1,0 +1,204 @@
+//! Every job and campaign kind against the same provider faults.
+//!
+//! A test is one row of the matrix: it runs all [`KINDS`] at once, each with a provider of its own, and reports every
+//! cell that fails. In the end, each item is delivered once, visibly failed, or unknown where the protocol cannot tell.
+
+mod checks;
+mod kinds;
+pub mod mocks;
+mod provider;
+mod snapshot;
+mod workload;
+
+use std::sync::Arc;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use self::kinds::{KINDS, Kind};
+use self::provider::{Fault, Outage, Provider};
+use self::snapshot::Snapshot;
+use self::workload::Workload;
+
+/// Long enough for several retries of every kind.
+const OUTAGE: Duration = Duration::from_secs(8);
+/// Longer than the timeouts of webhooks, S3 and SMS.
+const STALL: Duration = Duration::from_secs(25);
+/// Time for a late duplicate to arrive.
+const GRACE: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// An SMPP rebind, or the redial of a call that was lost with its node, takes up to a minute.
+const PHASE_TIMEOUT: Duration = Duration::from_secs(120);
+
+#[test]
+#[ignore = "make test-long PART=providers"]
+fn down() {
+    outage(Outage::Down);
+}
+
+#[test]
+#[ignore = "make test-long PART=providers"]
+fn throttled() {
+    outage(Outage::Throttled);
+}
+
+#[test]
+fn over_quota() {
+    outage(Outage::OverQuota);
+}
+
+#[test]
+#[ignore = "make test-long PART=providers"]
+fn expired_credentials() {
+    outage(Outage::ExpiredCredentials);
+}
+
+#[test]
+#[ignore = "make test-long PART=providers"]
+fn internal_error() {
+    outage(Outage::InternalError);
+}
+
+#[test]
+#[ignore = "make test-long PART=providers"]
+fn slow() {
+    Row::start(Fault::Slow, 1).finish();
+}
+
+#[test]
+#[ignore = "make test-long PART=providers"]
+fn slower_than_the_timeout() {
+    interrupt(Fault::Stall, 1, |_| sleep(STALL));
+}
+
+#[test]
+#[ignore = "make test-long PART=providers"]
+fn one_bad_item() {
+    let mut row = Row::start(Fault::BadItem, 1);
+    row.expect("before `job retry`", checks::settled);
+    // A rejected call is a result of its task, not a dead letter.
+    row.cells.retain(|cell| !cell.kind.is_voice());
+    row.recover();
+    let (code, _, error) = row.workload.cluster.command(&["job", "retry", "--all"]);
+    assert_eq!(code, 0, "{error}");
+    row.finish();
+}
+
+#[test]
+#[ignore = "make test-long PART=providers"]
+fn empty_success() {
+    Row::start(Fault::EmptySuccess, 1).finish();
+}
+
+#[test]
+fn lost_reply() {
+    Row::start(Fault::LostReply, 1).finish();
+}
+
+/// A single node runs every kind, so the kill interrupts them all.
+#[test]
+#[ignore = "make test-long PART=providers"]
+fn node_kill_and_restart() {
+    interrupt(Fault::NodeKill, 1, |workload| {
+        workload.cluster.kill(1);
+        workload.restart(1);
+    });
+}
+
+#[test]
+#[ignore = "make test-long PART=providers"]
+fn leader_kill_and_failover() {
+    interrupt(Fault::NodeKill, 3, |workload| {
+        workload.cluster.kill(workload.cluster.leader());
+    });
+}
+
+/// Each provider recovers once its alarm has been seen, because more than five alarms of one code are merged.
+fn outage(outage: Outage) {
+    let mut row = Row::start(Fault::Outage(outage), 1);
+    let since = Instant::now();
+    row.expect("during the outage", |cell, snapshot| {
+        checks::paused(cell, outage, snapshot)?;
+        if since.elapsed() < OUTAGE {
+            return Err("the outage has just begun".to_owned());
+        }
+        cell.recover();
+        Ok(())
+    });
+    row.recover();
+    row.finish();
+}
+
+/// Runs `action` while each provider has accepted an item, and withholds its confirmation.
+fn interrupt(fault: Fault, nodes: u8, action: impl FnOnce(&mut Workload)) {
+    let mut row = Row::start(fault, nodes);
+    row.expect("before the fault", |cell, _| {
+        cell.victim()
+            .map(drop)
+            .ok_or_else(|| "nothing was sent".to_owned())
+    });
+    // A call's answer is committed meanwhile.
+    sleep(GRACE);
+    action(&mut row.workload);
+    row.recover();
+    row.finish();
+}
+
+struct Row {
+    workload: Workload,
+    cells: Vec<Arc<Provider>>,
+    failures: Vec<String>,
+}
+
+impl Row {
+    fn start(fault: Fault, nodes: u8) -> Self {
+        let cell = |kind: &'static Kind| Arc::new(Provider::new(kind, fault));
+        let cells: Vec<_> = KINDS.iter().map(cell).collect();
+        let workload = Workload::start(&cells, nodes);
+        Self {
+            workload,
+            cells,
+            failures: Vec::new(),
+        }
+    }
+
+    fn recover(&self) {
+        self.cells.iter().for_each(|cell| cell.recover());
+    }
+
+    /// Waits until each cell has passed `check`, and records those that do not.
+    fn expect(&mut self, phase: &str, check: impl Fn(&Provider, &Snapshot) -> checks::Check) {
+        let (start, mut waiting) = (Instant::now(), self.cells.clone());
+        while !waiting.is_empty() {
+            sleep(POLL_INTERVAL);
+            let snapshot = Snapshot::take(&self.workload.cluster);
+            self.workload.request_previews(&snapshot);
+            waiting.retain(|cell| {
+                let name = cell.kind.name;
+                match check(cell, &snapshot) {
+                    Ok(()) => println!("{name} {phase}: passed after {:.0?}", start.elapsed()),
+                    Err(_) if start.elapsed() < PHASE_TIMEOUT => return true,
+                    Err(error) => self
+                        .failures
+                        .push(format!("{name} {phase}: {error}\n    {}", cell.history())),
+                }
+                false
+            });
+        }
+    }
+
+    fn finish(mut self) {
+        self.expect("at the end", checks::settled);
+        if self.failures.is_empty() {
+            sleep(GRACE);
+            self.expect("afterwards", checks::settled);
+        }
+        self.failures.extend(
+            self.workload
+                .cluster
+                .panics()
+                .iter()
+                .map(ToString::to_string),
+        );
+        assert!(self.failures.is_empty(), "\n{}", self.failures.join("\n"));
+    }
+}

@@ -1,0 +1,142 @@
+//! The expected result of each cell.
+
+use super::kinds::{ITEMS, Protocol};
+use super::mocks;
+use super::provider::{Fault, Outage, Provider, RETRY_AFTER, Reply};
+use super::snapshot::State::{Done, Failed, Pending, Unknown};
+use super::snapshot::{Item, Snapshot, State};
+
+pub type Check = Result<(), String>;
+
+macro_rules! ensure {
+    ($condition:expr, $($message:tt)+) => {
+        let holds: bool = $condition;
+        if !holds {
+            return Err(format!($($message)+));
+        }
+    };
+}
+
+/// The work stays queued with all its attempts, and one alarm quotes the provider.
+pub fn paused(cell: &Provider, outage: Outage, snapshot: &Snapshot) -> Check {
+    let items = snapshot.items(cell);
+    ensure!(
+        items.values().any(|item| item.state == Pending),
+        "nothing is listed as pending: {items:?}"
+    );
+    for (name, item) in &items {
+        ensure!(
+            item.spent_attempts == 0,
+            "{name} has spent an attempt: {}",
+            item.row
+        );
+        if item.state != Pending {
+            outcome(cell, name, item)?;
+        }
+    }
+    let (alarms, quote) = (
+        snapshot.alarms(cell.kind),
+        mocks::quote(cell.kind.protocol, outage),
+    );
+    ensure!(
+        matches!(&alarms[..], [alarm] if alarm.contains(&quote)),
+        "expected one alarm with {quote:?}: {alarms:?}"
+    );
+    Ok(())
+}
+
+/// Every item has its final state, which agrees with the provider's record, and the alarm has cleared.
+pub fn settled(cell: &Provider, snapshot: &Snapshot) -> Check {
+    let items = snapshot.items(cell);
+    for (name, item) in &items {
+        outcome(cell, name, item)?;
+    }
+    // A fax that broke off and was redialled may be stored twice.
+    let has_extra_fax = cell.kind.name == "fax" && items.len() > usize::from(ITEMS);
+    ensure!(
+        items.len() == usize::from(ITEMS) || has_extra_fax,
+        "expected {ITEMS} items: {:?}",
+        items.keys()
+    );
+    let alarms = snapshot.alarms(cell.kind);
+    // A bot that fails in mid-session opens no breaker, so only a later session clears its alarm.
+    let may_linger = cell.kind.protocol == Protocol::Bot
+        && matches!(cell.fault, Fault::Stall | Fault::LostReply);
+    ensure!(
+        alarms.is_empty() || may_linger,
+        "the alarm has not cleared: {alarms:?}"
+    );
+    total_order(cell)?;
+    retry_after(cell)
+}
+
+fn outcome(cell: &Provider, name: &str, Item { state, row, .. }: &Item) -> Check {
+    let allowed = allowed_states(cell, name);
+    ensure!(
+        allowed.contains(state),
+        "{name} is {state:?}, not {allowed:?}: {row}"
+    );
+    let deliveries = cell.deliveries(name);
+    ensure!(
+        matches!(
+            (state, deliveries),
+            (Done | Unknown, 1) | (Failed | Unknown, 0)
+        ),
+        "{name} is {state:?} after {deliveries} deliveries: {row}"
+    );
+    Ok(())
+}
+
+fn allowed_states(cell: &Provider, item: &str) -> &'static [State] {
+    use Protocol::{Bot, Sip, Smpp, Smtp, Twilio};
+    match (cell.fault, cell.kind.protocol) {
+        // Other items than the victim may be in flight too.
+        (Fault::NodeKill, Smtp | Smpp | Twilio | Sip | Bot) => &[Done, Unknown],
+        // HTTP 500 does not say whether the text was queued.
+        (Fault::Outage(Outage::InternalError), Twilio) => &[Done, Unknown],
+        _ if cell.victim().as_deref() != Some(item) => &[Done],
+        (Fault::BadItem, _) if !cell.has_recovered() => &[Failed],
+        (Fault::LostReply, Smtp | Smpp | Twilio) | (Fault::EmptySuccess, Twilio) => &[Unknown],
+        (Fault::Stall, Smtp | Smpp | Twilio) => &[Done, Unknown],
+        // lettre cannot parse a reply without text.
+        (Fault::EmptySuccess, Smtp) => &[Done, Unknown],
+        // The callee's phone rang, so the call may cost its attempt.
+        (Fault::EmptySuccess, Sip) => &[Done, Failed],
+        _ => &[Done],
+    }
+}
+
+/// The workload fills the voicemail boxes in ascending order. A retried dead letter arrives late by design.
+fn total_order(cell: &Provider) -> Check {
+    let offers = cell.offers();
+    let delivered = offers.iter().filter(|offer| cell.delivers(offer.reply));
+    let is_exempt = cell.kind.name != "ordered" || cell.fault == Fault::BadItem;
+    ensure!(
+        is_exempt || delivered.is_sorted_by_key(|offer| &offer.item),
+        "the events are out of order"
+    );
+    Ok(())
+}
+
+fn retry_after(cell: &Provider) -> Check {
+    if matches!(cell.kind.protocol, Protocol::Smtp | Protocol::Smpp) {
+        return Ok(());
+    }
+    let offers = cell.offers();
+    for (index, offer) in offers.iter().enumerate() {
+        if offer.reply == Reply::Refuse(Outage::Throttled)
+            && let Some(retry) = offers[index + 1..]
+                .iter()
+                .find(|retry| retry.item == offer.item)
+        {
+            let delay = retry.at - offer.at;
+            // Cluster time may be slewing.
+            ensure!(
+                delay >= RETRY_AFTER.mul_f32(0.95),
+                "{} ignored Retry-After: {delay:?}",
+                offer.item
+            );
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,187 @@
+//! What a faulty provider does with an item, whatever the protocol, and its record of that.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use super::kinds::{Kind, Protocol};
+
+pub const RETRY_AFTER: Duration = Duration::from_secs(3);
+const SLOW_RESPONSE: Duration = Duration::from_secs(2);
+
+/// The faults of a single item hit the first one that the provider sees: the victim.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fault {
+    Outage(Outage),
+    /// Every response is late, but within the timeout.
+    Slow,
+    /// The victim is rejected until recovery.
+    BadItem,
+    /// The victim's first response is a success without content.
+    EmptySuccess,
+    /// The victim is accepted, and its first response is lost.
+    LostReply,
+    /// The victim is accepted, and confirmed only at recovery.
+    Stall,
+    /// The same, and a node dies meanwhile.
+    NodeKill,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outage {
+    /// Connections are refused; a carrier answers 503.
+    Down,
+    Throttled,
+    /// It begins after the first item.
+    OverQuota,
+    ExpiredCredentials,
+    /// An error that does not say whose fault it is.
+    InternalError,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reply {
+    Accept,
+    Refuse(Outage),
+    Reject,
+    Empty,
+    Lose,
+}
+
+/// One request for an item.
+pub struct Offer {
+    pub item: String,
+    /// The idempotency key, if the receiver deduplicates.
+    pub id: Option<String>,
+    pub reply: Reply,
+    pub at: Instant,
+}
+
+pub struct Provider {
+    pub kind: &'static Kind,
+    pub fault: Fault,
+    has_recovered: AtomicBool,
+    offers: Mutex<Vec<Offer>>,
+}
+
+impl Provider {
+    pub fn new(kind: &'static Kind, fault: Fault) -> Self {
+        Self {
+            kind,
+            fault,
+            has_recovered: AtomicBool::new(false),
+            offers: Mutex::default(),
+        }
+    }
+
+    pub fn recover(&self) {
+        self.has_recovered.store(true, Ordering::Relaxed);
+    }
+
+    pub fn has_recovered(&self) -> bool {
+        self.has_recovered.load(Ordering::Relaxed)
+    }
+
+    pub fn await_recovery(&self) {
+        while !self.has_recovered() {
+            sleep(Duration::from_millis(100));
+        }
+    }
+
+    /// The outage in force.
+    pub fn outage(&self) -> Option<Outage> {
+        match self.decide(&self.offers(), "") {
+            Reply::Refuse(outage) => Some(outage),
+            _ => None,
+        }
+    }
+
+    /// Processes an item, and returns when its reply is due.
+    pub fn handle(&self, item: &str, id: Option<&str>) -> Reply {
+        let reply = self.accept(item, id);
+        self.stall(item);
+        reply
+    }
+
+    /// The first half of [`Self::handle`], for calls: they stall after the answer.
+    pub fn accept(&self, item: &str, id: Option<&str>) -> Reply {
+        let mut offers = self.offers();
+        let reply = self.decide(&offers, item);
+        offers.push(Offer {
+            item: item.to_owned(),
+            id: id.map(str::to_owned),
+            reply,
+            at: Instant::now(),
+        });
+        drop(offers);
+        if self.fault == Fault::Slow {
+            sleep(SLOW_RESPONSE);
+        }
+        reply
+    }
+
+    pub fn stall(&self, item: &str) {
+        if matches!(self.fault, Fault::Stall | Fault::NodeKill)
+            && self.victim().as_deref() == Some(item)
+        {
+            self.await_recovery();
+        }
+    }
+
+    fn decide(&self, offers: &[Offer], item: &str) -> Reply {
+        match self.fault {
+            _ if self.has_recovered() => Reply::Accept,
+            Fault::Outage(Outage::OverQuota) if offers.is_empty() => Reply::Accept,
+            Fault::Outage(outage) => Reply::Refuse(outage),
+            Fault::BadItem if offers.first().is_none_or(|first| first.item == item) => {
+                Reply::Reject
+            }
+            Fault::EmptySuccess if offers.is_empty() => Reply::Empty,
+            Fault::LostReply if offers.is_empty() => Reply::Lose,
+            _ => Reply::Accept,
+        }
+    }
+
+    pub fn offers(&self) -> MutexGuard<'_, Vec<Offer>> {
+        self.offers.lock().expect("no mock has panicked")
+    }
+
+    pub fn victim(&self) -> Option<String> {
+        self.offers().first().map(|offer| offer.item.clone())
+    }
+
+    /// How often an item reached its recipient.
+    pub fn deliveries(&self, item: &str) -> usize {
+        let offers = self.offers();
+        let delivered = offers
+            .iter()
+            .filter(|offer| offer.item == item && self.delivers(offer.reply));
+        let mut ids: Vec<_> = delivered.map(|offer| offer.id.as_deref()).collect();
+        ids.dedup_by(|next, previous| next.is_some() && next == previous);
+        ids.len()
+    }
+
+    /// An empty success is genuine only where the status is all that the protocol promises.
+    pub fn delivers(&self, reply: Reply) -> bool {
+        use Protocol::{Messenger, Smpp, Smtp, Webhook};
+        match reply {
+            Reply::Accept | Reply::Lose => true,
+            Reply::Empty => matches!(self.kind.protocol, Webhook | Messenger | Smtp | Smpp),
+            Reply::Refuse(_) | Reply::Reject => false,
+        }
+    }
+
+    pub fn history(&self) -> String {
+        let line = |offer: &Offer| {
+            format!(
+                "-{:.1?} {} {:?}",
+                offer.at.elapsed(),
+                offer.item,
+                offer.reply
+            )
+        };
+        let lines: Vec<_> = self.offers().iter().map(line).collect();
+        format!("the provider saw: {}", lines.join(", "))
+    }
+}
