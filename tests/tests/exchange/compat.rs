@@ -5,6 +5,7 @@ mod cti;
 mod fixture;
 mod interface;
 mod migrate;
+mod pending_jobs;
 mod record;
 mod tables;
 
