@@ -96,6 +96,16 @@ impl SmtpSender {
     }
 }
 
+/// Connects the node's sender. Jobs do this before their claim, so that an outage leaves no outcome unknown.
+///
+/// # Errors
+/// A provider fault, also if the node has no sender.
+pub async fn connect(sender: Option<&SmtpSender>) -> Result<&SmtpSender, Failure> {
+    let sender =
+        sender.ok_or_else(|| Failure::provider("no mail server is configured in the node file"))?;
+    sender.check().await.map(|()| sender)
+}
+
 impl Account for MailConfig {
     fn server(&self) -> Result<Server, String> {
         Ok(Server {

@@ -84,6 +84,15 @@ impl Fetch<'_> {
     pub fn holds(&self, item: &str) -> bool {
         self.window.holds(item)
     }
+
+    /// The first of `jobs` that are new to the runner, up to the limit.
+    pub fn batch(&self, jobs: impl IntoIterator<Item = Job>) -> Batch {
+        let new = jobs.into_iter().filter(|job| !self.holds(&job.item));
+        Batch {
+            jobs: new.take(self.limit).collect(),
+            again_in: None,
+        }
+    }
 }
 
 /// The result of a fetch.

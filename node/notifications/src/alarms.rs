@@ -10,15 +10,17 @@ use strowger_api::Alarm;
 use strowger_delivery::email::{OutboundEmail, SmtpSender};
 use strowger_platform::alarms::Severity;
 use strowger_platform::config::MailConfig;
+use strowger_platform::failure::Backoff;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
 
 use crate::limits;
-use crate::voicemail::retry_delay;
 
 /// The key of the alarm that notifications cannot be sent.
 const FAILURE: &str = "alarm mail";
+/// Alarm e-mail is not a job, because it must work without quorum.
+const BACKOFF: Backoff = Backoff::from_secs(30, 3_600);
 
 /// Alarms by code, severity and start. The text is no part of the key, because it has live figures.
 type Alarms = BTreeMap<(String, String, String), Alarm>;
@@ -56,7 +58,7 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
                 text,
             };
             if let Err(why) = way.send(letter, Vec::new()).await {
-                let what = format!("cannot send alarm notifications: {why}");
+                let what = format!("cannot send alarm notifications: {}", why.redacted());
                 let next = "check [mail] in the node file, and the mail server";
                 context.conditions.raise(
                     code::MAIL_REFUSED,
@@ -65,7 +67,7 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
                     what,
                     next,
                 );
-                tokio::time::sleep(retry_delay(failures)).await;
+                tokio::time::sleep(BACKOFF.delay(failures)).await;
                 failures += 1;
                 continue;
             }

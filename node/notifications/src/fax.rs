@@ -1,138 +1,143 @@
-//! Fax-to-e-mail. The leader sends, and then commits that; a successor may repeat a message with the same Message-ID.
+//! Fax-to-e-mail, as a job queue on the leader.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strowger_core::conversation::{MessageId, read};
-use strowger_core::fax::{FaxChange, FaxMailRow};
+use strowger_core::fax::FaxChange;
+use strowger_core::ids::InteractionId;
+use strowger_core::operations::job::{EXPIRED, MAIL_TARGET};
 use strowger_core::operations::restore_hold::HeldWork;
 use strowger_core::state::State;
 use strowger_core::state::command::Command;
-use strowger_delivery::email::{EmailAttachment, OutboundEmail, SmtpSender};
-use strowger_platform::alarms::Severity;
+use strowger_delivery::email::{EmailAttachment, OutboundEmail, SmtpSender, connect};
+use strowger_jobs::{
+    Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
+};
 use strowger_platform::config::MailConfig;
-use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::crm::customers::read_blocking;
-use tokio::time::Instant;
 
 use crate::limits;
-use crate::voicemail::retry_delay;
 
-const ALARM: &str = "fax";
-
-/// Mails received faxes while this node leads.
+/// E-mails received faxes while this node leads.
 pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
-    let way = mail.as_ref().and_then(SmtpSender::from_config);
-    // Failures and next attempt, by fax.
-    let mut backoff = BTreeMap::<u64, (u32, Instant)>::new();
-    let leads = || context.cluster.is_caught_up_leader() && context.cluster.lease_valid();
-    loop {
-        backoff.retain(|id, _| leads() && context.state.read().fax_mail.contains_key(id));
-        if backoff.is_empty() {
-            context.conditions.clear(code::FAX_MAIL, ALARM);
-            context.until(|state| due(state).next().is_some()).await;
-        }
-        tokio::time::sleep(limits::MAIL_LOOK).await;
-        let pending: Vec<FaxMailRow> = due(&context.state.read()).cloned().collect();
-        for fax in pending {
-            let (failures, next) = backoff
-                .get(&fax.id.0)
-                .copied()
-                .unwrap_or((0, Instant::now()));
-            if next <= Instant::now()
-                && leads()
-                // A hold may have been applied since the list was read.
-                && due(&context.state.read()).any(|row| row.id == fax.id)
-                && let Err(error) = deliver(&context, way.as_ref(), &fax).await
-            {
-                let what = format!(
-                    "cannot e-mail fax {}: {}",
-                    fax.id,
-                    error.replace(char::is_control, " ")
-                );
-                let remedy = "check [mail] in the node file and the fax line's `email`; the fax remains stored";
-                context
-                    .conditions
-                    .raise(code::FAX_MAIL, ALARM, Severity::Warning, what, remedy);
-                backoff.insert(
-                    fax.id.0,
-                    (failures + 1, Instant::now() + retry_delay(failures)),
-                );
-            }
+    let sender = mail.as_ref().and_then(SmtpSender::from_config);
+    let open = move |context, ()| FaxQueue {
+        context,
+        sender: sender.clone(),
+    };
+    strowger_jobs::run_on_leader(context, |_| vec![()], open).await;
+}
+
+struct FaxQueue {
+    context: Arc<NodeContext>,
+    sender: Option<SmtpSender>,
+}
+
+impl Queue for FaxQueue {
+    fn spec(&self) -> Spec {
+        let remedy = "check [mail] in the node file; the faxes remain stored";
+        Spec {
+            timeout: limits::EMAIL_JOB_TIMEOUT,
+            ..Spec::new(JobKind::Fax, MAIL_TARGET, "cannot e-mail faxes", remedy)
         }
     }
-}
 
-/// The faxes to mail, without those that a restore holds.
-fn due(state: &State) -> impl Iterator<Item = &FaxMailRow> {
-    let hold = &state.meta.restore_hold;
-    state
-        .fax_mail
-        .values()
-        .filter(move |row| !hold.covers(&HeldWork::Notifications, row.id.index()))
-}
+    async fn fetch(&self, fetch: Fetch<'_>) -> Result<Batch, Failure> {
+        let state = self.context.state.read();
+        let due = state
+            .fax_mail
+            .values()
+            .filter(|row| !is_held(&state, row.id));
+        Ok(fetch.batch(due.map(|row| Job::new(row.id, row.id))))
+    }
 
-/// A deleted fax, or one whose line has no `email` any more, is just taken off the list.
-async fn deliver(
-    context: &NodeContext,
-    way: Option<&SmtpSender>,
-    fax: &FaxMailRow,
-) -> Result<(), String> {
-    let (id, index) = (fax.id, context.state.read().meta.index);
-    let to = context
-        .state
-        .read()
-        .fax_line(&fax.tenant, &fax.line)
-        .map(|line| line.email.clone())
-        .unwrap_or_default();
-    // Stored rows lag behind the state in memory.
-    context.cluster.wait_applied(index).await;
-    let stored = read_blocking(context, move |rows| {
-        let content = read::message(
-            rows,
-            MessageId {
-                conversation: id,
-                seq: 1,
-            },
-        )?
-        .content;
-        Some((
-            read::conversation(rows, id)?,
-            read::attachment_bytes(rows, content.attachments.first()?.id)?,
-            content.text,
-        ))
-    });
-    if let Some((row, bytes, warning)) = stored
-        .await
-        .map_err(|refused| refused.0.to_string())?
-        .filter(|_| !to.is_empty())
-    {
-        let sender = if row.party.address.is_empty() {
-            "an unknown number"
-        } else {
-            row.party.address.as_str()
+    async fn run(&self, job: &Job, attempt: &Attempt) -> Result<Outcome, Failure> {
+        let Ok(id) = job.item.parse::<InteractionId>() else {
+            return Ok(Outcome::Obsolete);
         };
-        let letter = OutboundEmail {
+        if is_held(&self.context.state.read(), id) {
+            return Ok(Outcome::Postponed(limits::RESTORE_HOLD_RECHECK));
+        }
+        // Stored rows lag behind the state in memory.
+        let index = self.context.state.read().meta.index;
+        self.context.cluster.wait_applied(index).await;
+        let stored = read_blocking(&self.context, move |rows| {
+            let content = read::message(
+                rows,
+                MessageId {
+                    conversation: id,
+                    seq: 1,
+                },
+            )?
+            .content;
+            let pdf = read::attachment_bytes(rows, content.attachments.first()?.id)?;
+            Some((read::conversation(rows, id)?, pdf, content.text))
+        });
+        let (row, bytes, warning) = match stored.await {
+            Ok(Some(fax)) => fax,
+            Ok(None) => return self.dead_letter(EXPIRED),
+            Err(error) => return Err(Failure::temporary(error.0.what)),
+        };
+        let line = row.account.name();
+        let to = self
+            .context
+            .state
+            .read()
+            .fax_line(&row.tenant, line)
+            .map(|line| line.email.clone());
+        let Some(to) = to.filter(|to| !to.is_empty()) else {
+            return self.dead_letter("the fax line was removed, or has no `email`");
+        };
+        let from = match row.party.address.as_str() {
+            "" => "an unknown number",
+            number => number,
+        };
+        let email = OutboundEmail {
             to: &to,
             id: format!("{id}.{}", row.started_at.0),
-            subject: format!("{}, from {sender}", row.subject),
-            text: format!("New fax for {} from {sender}.\n{warning}\n", fax.line),
+            subject: format!("{}, from {from}", row.subject),
+            text: format!("New fax for {line} from {from}.\n{warning}\n"),
         };
         let pdf = EmailAttachment {
             name: format!("{id}.pdf"),
             kind: "application/pdf",
             bytes,
         };
-        way.ok_or("no mail server is configured in the node file")?
-            .send(letter, vec![pdf])
-            .await?;
+        let sender = connect(self.sender.as_ref()).await?;
+        attempt.claim().await?;
+        sender.send(email, vec![pdf]).await?;
+        Ok(Outcome::Delivered)
     }
-    let mailed = Command::Fax(fax.tenant.clone(), FaxChange::Mailed(id));
-    context
-        .commands
-        .propose_with_retry(&mailed, limits::COMMIT_DEADLINE)
+
+    async fn settle(&self, job: &Job, _: &Verdict) -> bool {
+        let id = job.item.parse::<InteractionId>().ok();
+        let Some(row) = id.and_then(|id| self.context.state.read().fax_mail.get(&id.0).cloned())
+        else {
+            return true;
+        };
+        commit(
+            &self.context,
+            &Command::Fax(row.tenant, FaxChange::Mailed(row.id)),
+        )
         .await
-        .map(drop)
-        .map_err(|error| error.to_string())
+    }
+}
+
+impl FaxQueue {
+    /// Level 2 has no dead letters for faxes, and would retry for ever.
+    fn dead_letter(&self, reason: &str) -> Result<Outcome, Failure> {
+        if self.context.state.read().has_level(3) {
+            return Err(Failure::permanent(reason));
+        }
+        tracing::warn!(reason, "fax not e-mailed");
+        Ok(Outcome::Obsolete)
+    }
+}
+
+fn is_held(state: &State, id: InteractionId) -> bool {
+    state
+        .meta
+        .restore_hold
+        .covers(&HeldWork::Notifications, id.index())
 }

@@ -4,14 +4,11 @@ use std::time::Duration;
 
 pub use strowger_platform::limits::*;
 
-/// How often the leader looks for messages that are to be sent by e-mail.
-pub const MAIL_LOOK: Duration = Duration::from_secs(5);
+/// Exceeds the SMTP client's own timeouts, which classify a stall better.
+pub const EMAIL_JOB_TIMEOUT: Duration = Duration::from_secs(900);
 
-/// Age of a message that is sent, ms: by then the nodes have its last second too.
-pub const MAIL_AGE_MIN_MS: u64 = 5_000;
-
-/// Age at which the exchange gives up sending a message, ms: three days.
-pub const MAIL_AGE_MAX_MS: u64 = 259_200_000;
+/// How often a job under a restore hold is checked.
+pub const RESTORE_HOLD_RECHECK: Duration = Duration::from_secs(5);
 
 /// Age of an event, ms, from which on it is an alarm even if its receiver takes it now.
 pub const WEBHOOK_SLOW_MS: u64 = 3_600_000;

@@ -74,12 +74,6 @@ pub const MAIL_REACHED: Duration = Duration::from_secs(20);
 /// How long a mail server that has taken a message may take to say goodbye.
 pub const MAIL_GOODBYE: Duration = Duration::from_secs(1);
 
-/// Pause before a message is sent again that could not be sent; twice as long each further time.
-pub const MAIL_REST: Duration = Duration::from_secs(30);
-
-/// Longest such pause.
-pub const MAIL_REST_MAX: Duration = Duration::from_secs(3_600);
-
 /// How long `strowger look-up test` waits for the answer: as long as a flow may at most.
 pub const LOOK_UP_TEST: Duration = Duration::from_secs(5);
 

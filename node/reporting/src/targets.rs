@@ -167,7 +167,10 @@ async fn notify(
         };
         let delivery = match way {
             _ if to.is_empty() => Ok(()),
-            Some(way) => way.send(letter, Vec::new()).await,
+            Some(way) => way
+                .send(letter, Vec::new())
+                .await
+                .map_err(|failure| failure.redacted()),
             None => Err("no mail server is configured".to_owned()),
         };
         if let Err(why) = delivery {
