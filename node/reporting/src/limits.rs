@@ -4,14 +4,20 @@ use std::time::Duration;
 
 pub use strowger_platform::limits::*;
 
-/// How often the leader looks for reports that are to be written.
-pub const REPORT_LOOK: Duration = Duration::from_secs(30);
+/// Attempts to generate a report before it becomes a dead letter, since it delays the later periods.
+pub const RENDER_ATTEMPTS: u32 = 5;
+
+/// The limit for generating and delivering a report, which may read a month of CDRs.
+pub const REPORT_TIMEOUT: Duration = Duration::from_secs(3_600);
+
+/// The longest wait for the end of a period, during which the date may step.
+pub const REPORT_RECHECK: Duration = Duration::from_secs(30);
 
 /// How long after the end of its period a report is written, ms. By then its last calls are over, or
 /// nearly so.
 pub const REPORT_AFTER_MS: u64 = 300_000;
 
-/// Reports of periods that ended longer ago are not written any more, ms: 35 days.
+/// Periods that ended longer ago become dead letters, so that a long shutdown does not flood the recipients.
 pub const REPORTS_LATE_MS: u64 = 35 * 86_400_000;
 
 /// Files of one report in its folder; older ones are removed. That is more than a year of days.

@@ -1,40 +1,28 @@
-//! Figures and call records in files: for one reader who asks, and as the reports that the site wants after
-//! each day, week or month.
-//!
-//! The leader writes those, one after the other. Once a report is in its folder and with its readers, that
-//! is committed. If the leader dies in between, the next one writes it again.
+//! Statistics and CDRs as files, for exports and scheduled reports.
 
-mod environment;
 mod html;
+mod queue;
 mod statement;
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
 use strowger_core::ids::{AgentId, ReportName, TenantId};
-use strowger_core::operations::progress::{ClusterJob, JobCursor};
 use strowger_core::ports::RowsRead;
 use strowger_core::site::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
-use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
-use strowger_delivery::email::{EmailAttachment, OutboundEmail, SmtpSender};
 use strowger_delivery::report_columns;
 use strowger_delivery::report_files::{TempReport, UNFINISHED, report_dir};
 use strowger_delivery::spreadsheet::Sheet;
-use strowger_platform::alarms::Severity;
-use strowger_platform::config::MailConfig;
-use strowger_platform::fault::code;
 use strowger_platform::masking::Mask;
 use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
 use strowger_service::security::access_scope::AccessScope;
 use strowger_service::{NodeContext, view};
 use strowger_statistics::{IntervalSelection, StatsGrouping, StatsInterval};
-use tokio::time::{Instant, MissedTickBehavior};
 
-use self::environment::{NodeReportEnvironment, ReportEnvironment};
+pub use self::queue::run;
 use crate::limits;
 
 /// The contents of a file.
@@ -187,7 +175,7 @@ pub fn content_type(format: ReportFormat) -> &'static str {
     }
 }
 
-/// A report that is to be written now.
+/// One period of a scheduled report.
 #[derive(Clone, Debug)]
 struct Due {
     tenant: TenantId,
@@ -200,6 +188,17 @@ struct Due {
 }
 
 impl Due {
+    /// The report's day, week or month that contains `at`.
+    fn containing(self, at: TimeMs) -> Option<Self> {
+        let period = match self.spec.every {
+            ReportEvery::Day => "today",
+            ReportEvery::Week => "this-week",
+            ReportEvery::Month => "this-month",
+        };
+        let (from, to) = strowger_statistics::period::parse(period, at, &self.zone)?;
+        Some(Self { from, to, ..self })
+    }
+
     /// Its period as people write it: `2026-11-22`, `2026-W47` or `2026-11`.
     fn period(&self) -> String {
         let form = match self.spec.every {
@@ -258,39 +257,6 @@ struct Ready {
     kind: &'static str,
 }
 
-/// A report that was tried before.
-struct Tried {
-    failed: u32,
-    next: Instant,
-    /// The end of the period of which its readers have it. That may not be committed yet.
-    mailed: Option<TimeMs>,
-}
-
-type AllTried = BTreeMap<(TenantId, ReportName), Tried>;
-
-/// Writes the reports of the site for ever, as long as this node leads.
-pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
-    let way = mail.as_ref().and_then(SmtpSender::from_config);
-    keep_at(&NodeReportEnvironment { context, way }).await;
-}
-
-async fn keep_at(house: &dyn ReportEnvironment) {
-    clear(&house.reports_dir());
-    let clerk = Clerk { house };
-    let mut tried = AllTried::new();
-    let mut every = tokio::time::interval(limits::REPORT_LOOK);
-    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    loop {
-        every.tick().await;
-        while let Some(due) = clerk.next_due(&mut tried) {
-            if !clerk.deliver(&due, &mut tried).await {
-                // The others have their turn at the next look.
-                break;
-            }
-        }
-    }
-}
-
 /// Removes files that were not completed when the node ended.
 fn clear(folder: &Path) {
     let entries = std::fs::read_dir(folder);
@@ -299,154 +265,6 @@ fn clear(folder: &Path) {
             // One that stays does no harm.
             let _ = std::fs::remove_file(entry.path());
         }
-    }
-}
-
-struct Clerk<'h> {
-    house: &'h dyn ReportEnvironment,
-}
-
-impl Clerk<'_> {
-    /// The next report that is to be written now. Only the leader has any, and only once it knows what
-    /// earlier leaders have written.
-    fn next_due(&self, tried: &mut AllTried) -> Option<Due> {
-        if !self.house.is_caught_up_leader() {
-            tried.clear();
-            return None;
-        }
-        if !self.house.has_valid_lease() {
-            return None;
-        }
-        let (now, clock) = (self.house.now(), Instant::now());
-        let state = self.house.state().read();
-        state.progress.iter().find_map(|((tenant, duty), row)| {
-            let ClusterJob::Report(name) = duty else {
-                return None;
-            };
-            let spec = state.site(tenant)?.reports.get(name)?;
-            let zone = strowger_statistics::tenant_zone(&state, tenant);
-            let period = match spec.every {
-                ReportEvery::Day => "today",
-                ReportEvery::Week => "this-week",
-                ReportEvery::Month => "this-month",
-            };
-            // After a long outage the oldest ones are left out.
-            let since = TimeMs(row.done).max(now.before(limits::REPORTS_LATE_MS));
-            let (from, to) = strowger_statistics::period::parse(period, since, &zone)?;
-            let before = tried.get(&(tenant.clone(), name.clone()));
-            let rests = before.is_some_and(|before| before.next > clock);
-            let is_held = !spec.email.is_empty() && state.meta.restore_hold.covers_report(to);
-            let is_due = now >= to.plus(limits::REPORT_AFTER_MS) && !rests && !is_held;
-            is_due.then(|| Due {
-                tenant: tenant.clone(),
-                name: name.clone(),
-                spec: spec.clone(),
-                zone,
-                from,
-                to,
-            })
-        })
-    }
-
-    /// Writes a report, and notes that for all nodes. False if one of the two is to be tried again.
-    async fn deliver(&self, due: &Due, tried: &mut AllTried) -> bool {
-        let key = (due.tenant.clone(), due.name.clone());
-        let before = tried.remove(&key);
-        let mailed = before.as_ref().and_then(|before| before.mailed);
-        let mut is_mailed = mailed == Some(due.to);
-        let failed = before.map_or(0, |before| before.failed);
-        let written = self.write(due, &mut is_mailed).await;
-        let result = match written {
-            Ok(()) => self.note_written(due).await,
-            Err(why) => {
-                self.tell(due, &why);
-                Err(why)
-            }
-        };
-        if result.is_ok() {
-            let conditions = self.house.node_alarms();
-            conditions.clear(code::REPORT_UNWRITTEN, due.name.as_str());
-            return true;
-        }
-        let pause = limits::MAIL_REST.saturating_mul(2u32.saturating_pow(failed));
-        let one = Tried {
-            failed: failed.saturating_add(1),
-            next: Instant::now() + pause.min(limits::MAIL_REST_MAX),
-            mailed: is_mailed.then_some(due.to),
-        };
-        tried.insert(key, one);
-        false
-    }
-
-    async fn write(&self, due: &Due, is_mailed: &mut bool) -> Result<(), String> {
-        let files = self.house.render_files(due).await?;
-        if !due.spec.email.is_empty() && !*is_mailed {
-            self.mail(due, &files).await?;
-            *is_mailed = true;
-        }
-        let Some(own) = &due.spec.folder else {
-            return Ok(());
-        };
-        let (folder, begins) = (self.house.reports_dir().join(own), format!("{} ", due.name));
-        let placing = tokio::task::spawn_blocking(move || {
-            let mut files = files.iter();
-            files.try_for_each(|file| place(file.made.path(), &folder, &file.name, &begins))
-        });
-        let placed = placing.await.map_err(|why| why.to_string())?;
-        placed.map_err(|why| why.to_string())
-    }
-
-    async fn mail(&self, due: &Due, files: &[Ready]) -> Result<(), String> {
-        let mut size = 0;
-        for file in files {
-            let own = std::fs::metadata(file.made.path()).map_err(|why| why.to_string())?;
-            size += own.len();
-        }
-        if size > limits::REPORT_MAIL_BYTES {
-            return Err(
-                "too large to send by e-mail; set `folder` or use longer intervals".to_owned(),
-            );
-        }
-        let (mut enclosed, mut names) = (Vec::new(), String::new());
-        for file in files {
-            let bytes = tokio::fs::read(file.made.path()).await;
-            enclosed.push(EmailAttachment {
-                name: file.name.clone(),
-                kind: file.kind,
-                bytes: bytes.map_err(|why| why.to_string())?,
-            });
-            names.push_str(&format!("{}\n", file.name));
-        }
-        let (name, period) = (&due.name, due.period());
-        // Names may have letters that an id cannot have.
-        let id = blake3::hash(format!("{} {name} {period}", due.tenant).as_bytes());
-        let letter = OutboundEmail {
-            to: &due.spec.email,
-            id: format!("report.{}", id.to_hex()),
-            subject: format!("{name} {period}"),
-            text: names,
-        };
-        self.house.send_email(letter, enclosed).await
-    }
-
-    async fn note_written(&self, due: &Due) -> Result<(), String> {
-        let command = Command::Progress(JobCursor {
-            tenant: due.tenant.clone(),
-            duty: ClusterJob::Report(due.name.clone()),
-            done: due.to.0,
-            part: 0,
-            node: self.house.node(),
-        });
-        self.house.commit(&command).await
-    }
-
-    fn tell(&self, due: &Due, why: &str) {
-        // The mail server may have written anything into it.
-        let why = why.replace(char::is_control, " ");
-        let what = format!("report {} for {} failed: {why}", due.name, due.period());
-        let next = "it is retried automatically; for causes, see docs/errors/SW0674.md";
-        let (conditions, key) = (self.house.node_alarms(), due.name.as_str());
-        conditions.raise(code::REPORT_UNWRITTEN, key, Severity::Warning, what, next);
     }
 }
 
@@ -465,9 +283,6 @@ fn place(from: &Path, folder: &Path, file: &str, begins: &str) -> io::Result<()>
     }
     Ok(())
 }
-
-#[cfg(test)]
-mod tests_over_days;
 
 #[cfg(test)]
 mod tests {

@@ -3,7 +3,9 @@
 use crate::cluster::rules::nodes::RemovalMode;
 use crate::ids::{NodeId, TenantId};
 use crate::operations::event::Value;
+use crate::operations::job::{JobKind, QueueId};
 use crate::operations::progress::{ClusterJob, JobCursor};
+use crate::ports::Rows;
 use crate::site::Site;
 use crate::state::State;
 use crate::state::command::{Rejection, Reply};
@@ -20,23 +22,29 @@ pub(crate) fn site_jobs(site: &Site) -> impl Iterator<Item = ClusterJob> {
 impl State {
     /// A duty has come further. One that the site does not have any more is refused, and progress never
     /// goes back: the node that reports it may not lead any more.
-    pub(crate) fn advance_job(&mut self, row: JobCursor) -> Reply {
+    pub(crate) fn advance_job(&mut self, rows: &dyn Rows, row: JobCursor) -> Reply {
         let site = self.site(&row.tenant);
         if !site.is_some_and(|site| site_jobs(site).any(|duty| duty == row.duty)) {
             return Reply::Refused(Rejection::NotFound(format!("duty {}", row.duty)));
         }
         let before = self.progress.get(&row.key());
-        if before.is_some_and(|before| (before.done, before.part) >= (row.done, row.part)) {
-            return Reply::Done;
-        }
-        if let ClusterJob::Report(name) = &row.duty {
+        let advances =
+            before.is_none_or(|before| (before.done, before.part) < (row.done, row.part));
+        // The cursor also passes dead letters, which are written later or never. Only level 3 has job rows.
+        if let ClusterJob::Report(name) = &row.duty
+            && QueueId::new(JobKind::Report, name.as_str())
+                .row(rows, &format!("{:013}", row.done))
+                .map_or(advances, |job| job.status.state.is_open())
+        {
             let fields = [
                 ("until", Value::from(TimeMs(row.done).rfc3339())),
                 ("node", row.node.to_string().into()),
             ];
             self.event("report.written", name, fields);
         }
-        self.progress.insert(row);
+        if advances {
+            self.progress.insert(row);
+        }
         Reply::Done
     }
 

@@ -796,7 +796,7 @@ impl State {
                 message,
                 change,
             } => self.change_voicemail_by_id(&tenant, message, change),
-            Command::Progress(row) => self.advance_job(row),
+            Command::Progress(row) => self.advance_job(rows, row),
             Command::Suspects { node, suspects } => self.ban_suspects(node, suspects),
             Command::BanAdd(new) => self.add_ban(new),
             Command::BanLift { source } => self.lift_ban(source),
