@@ -5,21 +5,11 @@
 use std::sync::Arc;
 
 use strowger_core::site::{Site, TranscriptionSpec};
+use strowger_jobs::{Failure, Scope};
 use strowger_platform::http_client::{self, Client, Destinations};
 use strowger_service::NodeContext;
 
 use crate::limits;
-
-/// Why an attempt has no result.
-#[derive(Debug)]
-pub enum Failure {
-    /// The endpoint cannot serve any request now.
-    Endpoint(String),
-    /// An error response, which may be specific to this audio.
-    Rejected(String),
-    /// The recording cannot be read, or the result cannot be committed.
-    Cluster(String),
-}
 
 /// A configured endpoint. Cheap to clone.
 #[derive(Clone)]
@@ -63,7 +53,7 @@ impl Endpoint {
         })
     }
 
-    /// The text of a WAV file; empty if it has no speech. Blocks.
+    /// The engine's text for a WAV file. Blocks.
     pub fn transcribe(&self, wav: &[u8]) -> Result<String, Failure> {
         let boundary = format!("{:032x}", rand::random::<u128>());
         let (media_type, form) = (
@@ -73,42 +63,46 @@ impl Endpoint {
         let bearer = self.token.as_ref().map(|token| format!("Bearer {token}"));
         let header = bearer.as_deref().map(|value| ("Authorization", value));
         let body = Some((media_type.as_str(), form.as_slice()));
-        let sent = self.client.send_bytes(
+        let mut response = self.client.send_bytes(
             &self.spec.url,
             header.as_slice(),
             body,
             limits::REQUEST_TIMEOUT,
-        );
-        let mut response = sent.map_err(|error| match error.maybe_sent {
-            true => Failure::Rejected(error.reason),
-            false => Failure::Endpoint(error.reason),
-        })?;
+        )?;
         let status = response.status().as_u16();
         let body = response
             .body_mut()
             .with_config()
             .limit(limits::RESPONSE_BYTES)
             .read_to_vec();
-        let body = body.map_err(|why| Failure::Rejected(http_client::describe_error(&why)))?;
+        let body =
+            body.map_err(|why| Failure::unknown_outcome(http_client::describe_error(&why)))?;
         let json = http_client::parse_json(&body).unwrap_or_default();
-        match (status, json["text"].as_str()) {
-            (200, Some(text)) => Ok(without_annotations(text)),
-            // The message may quote the key.
-            (401 | 403, _) => Err(Failure::Endpoint(format!(
-                "HTTP {status}: the API key was refused"
-            ))),
-            _ => {
-                let message = json["error"]["message"].as_str().or(json["error"].as_str());
-                let message = message
-                    .unwrap_or("the response is not JSON with a `text` field")
-                    .replace(char::is_control, " ");
-                let reason = format!("HTTP {status}: {message:.0$}", limits::QUOTED_CHARS);
-                Err(match status {
-                    404 | 408 | 429 | 502..=504 => Failure::Endpoint(reason),
-                    _ => Failure::Rejected(reason),
-                })
-            }
+        if let (200, Some(text)) = (status, json["text"].as_str())
+            && json["error"].is_null()
+        {
+            return Ok(text.trim().to_owned());
         }
+        let fields = [
+            &json["error"]["message"],
+            &json["error"],
+            &json["detail"],
+            &json["message"],
+        ];
+        let mut message = match fields.into_iter().find_map(|field| field.as_str()) {
+            Some(message) => message.to_owned(),
+            None if status < 300 => "the response is not JSON with a `text` field".to_owned(),
+            None => String::from_utf8_lossy(&body).into_owned(),
+        };
+        if let Some(token) = self.token.as_ref().filter(|token| !token.is_empty()) {
+            message = message.replace(token, "***");
+        }
+        let mut failure = Failure::from_http(&response, &message);
+        // A wrong model or language is a 400 for every job, and must not fail any.
+        if failure.scope == Scope::Permanent && status != 413 {
+            failure.scope = Scope::Unclassified;
+        }
+        Err(failure)
     }
 
     /// The request body (RFC 7578).
@@ -135,7 +129,7 @@ impl Endpoint {
 }
 
 /// One line of text, without lines such as `[BLANK_AUDIO]` or `(music)`.
-fn without_annotations(text: &str) -> String {
+pub fn without_annotations(text: &str) -> String {
     let is_annotation =
         |line: &str| line.starts_with(['[', '(']) && line.find([']', ')']) == Some(line.len() - 1);
     let lines = text.lines().filter(|line| !is_annotation(line.trim()));

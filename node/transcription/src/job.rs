@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use strowger_core::ids::RecordingId;
 use strowger_core::limits::TRANSCRIPT_BYTES;
@@ -9,12 +10,14 @@ use strowger_core::recording::RecordingRow;
 use strowger_core::site::Site;
 use strowger_core::transcript::text::{mask_digits, matching_rules};
 use strowger_core::transcript::{Speaker, TranscriptChange, Utterance};
+use strowger_jobs::{Attempt, Failure};
 use strowger_media::{Clip, RecordingChunk};
 use strowger_recording::catalog::Catalog;
 use strowger_recording::layout::{Layout, RATE};
 use strowger_service::NodeContext;
 
-use crate::endpoint::{Endpoint, Failure};
+use crate::endpoint::{Endpoint, without_annotations};
+use crate::limits;
 use crate::vad::{self, FRAME};
 
 /// Frames that are read at once to measure their levels: half a minute.
@@ -27,16 +30,20 @@ pub async fn transcribe(
     endpoint: &Endpoint,
     recording: &RecordingRow,
     done: &mut Vec<Utterance>,
+    attempt: &Attempt,
 ) -> Result<TranscriptChange, Failure> {
     let (catalog, id) = (context.recordings(), recording.id);
     let layout = catalog
         .open(id)
         .await
-        .map_err(|why| Failure::Cluster(format!("cannot read the archive: {why}")))?;
+        .map_err(|why| Failure::temporary(format!("cannot read the archive: {why}")))?;
     let available: u64 = layout.parts.iter().map(|part| part.samples).sum();
     if available < recording.samples.max(1) {
         let is_lost = recording.key.is_empty() || context.state.read().has_lost_audio(recording);
         return match is_lost || Layout::is_missing_everywhere(&context.cluster, id).await {
+            true if recording.samples > 0 => {
+                Err(Failure::permanent("the recording's audio is lost"))
+            }
             true => Ok(TranscriptChange::Failed(
                 "the recording has no audio".to_owned(),
             )),
@@ -62,6 +69,9 @@ pub async fn transcribe(
             endpoint.clone(),
         );
         let text = blocking(move || endpoint.transcribe(&Clip::from_pcm(pcm).to_wav())).await??;
+        if !text.is_empty() {
+            attempt.progress();
+        }
         done.push(Utterance {
             speaker,
             start_ms,
@@ -69,17 +79,18 @@ pub async fn transcribe(
             text,
         });
         if done.iter().map(|one| one.text.len()).sum::<usize>() > TRANSCRIPT_BYTES {
-            return Ok(TranscriptChange::Failed(format!(
+            return Err(Failure::permanent(format!(
                 "the transcript exceeds {} KiB",
                 TRANSCRIPT_BYTES >> 10
             )));
         }
     }
-    let mut utterances: Vec<Utterance> = done
-        .iter()
-        .filter(|one| !one.text.is_empty())
-        .cloned()
-        .collect();
+    reject_empty(done)?;
+    let mut utterances = done.clone();
+    utterances.retain_mut(|one| {
+        one.text = without_annotations(&one.text);
+        !one.text.is_empty()
+    });
     let (digits_min, queues) = (endpoint.spec.mask_digits as usize, recording.queues.clone());
     blocking(move || {
         mask_digits(&mut utterances, digits_min);
@@ -92,16 +103,32 @@ pub async fn transcribe(
     .await
 }
 
+/// A broken engine may answer every request with an empty text.
+fn reject_empty(done: &mut Vec<Utterance>) -> Result<(), Failure> {
+    let speech_ms: u64 = done.iter().map(|one| one.end_ms - one.start_ms).sum();
+    if speech_ms < limits::SPEECH_MIN_MS || done.iter().any(|one| !one.text.is_empty()) {
+        return Ok(());
+    }
+    done.clear();
+    let speech = Duration::from_millis(speech_ms);
+    let reason = format!(
+        "the engine returned no text for {} s of audio",
+        speech.as_secs()
+    );
+    // Every retry is billed, so long recordings wait longer.
+    Err(Failure::unclassified(reason).with_retry_after(speech.min(limits::REQUEST_TIMEOUT)))
+}
+
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Failure> {
     tokio::task::spawn_blocking(work)
         .await
-        .map_err(|why| Failure::Cluster(why.to_string()))
+        .map_err(|why| Failure::unclassified(why.to_string()))
 }
 
 fn unavailable() -> Failure {
-    Failure::Cluster("part of the audio is not on any reachable node".to_owned())
+    Failure::temporary("part of the audio is not on any reachable node")
 }
 
 struct Audio {

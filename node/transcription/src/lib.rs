@@ -3,7 +3,7 @@
 mod endpoint;
 mod job;
 mod limits;
+mod queue;
 mod vad;
-mod worker;
 
-pub use self::worker::run;
+pub use self::queue::run;
