@@ -137,15 +137,15 @@ impl Pages {
 
 impl OpusWriter {
     /// Begins a file with these comments, each a name in capital letters, `=` and a text
-    /// (RFC 7845 §5.2).
+    /// (RFC 7845 §5.2). `serial` is the random number of its Ogg stream.
     ///
     /// # Errors
     /// Without memory for an encoder.
-    pub fn with_comments(comments: &[String]) -> io::Result<Self> {
+    pub fn with_comments(comments: &[String], serial: u32) -> io::Result<Self> {
         let (encoder, before) = encoder().map_err(io::Error::other)?;
         let mut pages = Pages {
             writer: PacketWriter::new(Vec::new()),
-            serial: rand::random(),
+            serial,
         };
         let skipped = u16::try_from(before * clock::rate_ratio(CLOCK_RATE)).unwrap_or(0);
         let mut head = b"OpusHead\x01\x02".to_vec();
@@ -287,7 +287,7 @@ mod tests {
 
     /// A file with these samples in both channels, written in pieces.
     fn file(sound: &[i16]) -> Vec<u8> {
-        let mut file = OpusWriter::with_comments(&["TITLE=a call".to_owned()]).expect("memory");
+        let mut file = OpusWriter::with_comments(&["TITLE=a call".to_owned()], 1).expect("memory");
         let mut bytes = Vec::new();
         for piece in sound.chunks(777) {
             let pairs: Vec<i16> = piece.iter().flat_map(|one| [*one, *one]).collect();

@@ -32,14 +32,18 @@ fn chapters(gaps: &[Gap]) -> Vec<String> {
 
 /// Sends the whole file to a reader, as fast as it takes it.
 pub async fn send(catalog: Catalog, id: RecordingId, layout: Layout, reader: OpusBodySender) {
-    if let Err(why) = encode(&catalog, id, &layout, &reader, |part| Ok(part.silence())).await {
+    if let Err(why) = encode(&catalog, id, &layout, rand::random(), &reader, |part| {
+        Ok(part.silence())
+    })
+    .await
+    {
         tracing::error!(%id, %why, "cannot encode recording");
         // The reader may have gone as well.
         let _ = reader.send(Err(why)).await;
     }
 }
 
-/// The whole file, for the archive.
+/// The whole file, for the archive. The same Ogg `serial` gives the same bytes.
 ///
 /// # Errors
 /// Some audio cannot be read. Unlike playback, this never substitutes silence.
@@ -47,6 +51,7 @@ pub async fn encode_file(
     catalog: &Catalog,
     id: RecordingId,
     layout: &Layout,
+    serial: u32,
 ) -> io::Result<Vec<u8>> {
     // Room for every chunk, so that the encoder never waits.
     let (reader, mut chunks) = mpsc::channel(layout.parts.len() + 1);
@@ -56,7 +61,7 @@ pub async fn encode_file(
             "some of its audio is unreadable",
         ))
     };
-    encode(catalog, id, layout, &reader, unreadable).await?;
+    encode(catalog, id, layout, serial, &reader, unreadable).await?;
     let mut file = Vec::new();
     while let Ok(chunk) = chunks.try_recv() {
         file.extend_from_slice(&chunk?);
@@ -68,10 +73,11 @@ async fn encode(
     catalog: &Catalog,
     id: RecordingId,
     layout: &Layout,
+    serial: u32,
     reader: &OpusBodySender,
     unreadable: fn(&LayoutChunk) -> io::Result<Vec<u8>>,
 ) -> io::Result<()> {
-    let mut file = OpusWriter::with_comments(&chapters(&layout.gaps))?;
+    let mut file = OpusWriter::with_comments(&chapters(&layout.gaps), serial)?;
     // Samples of the whole before the next ones.
     let mut next = 0;
     for part in &layout.parts {
