@@ -1,9 +1,11 @@
 //! An S3-compatible store on loopback. `packaging/setup.sh s3` installs it.
 
+use std::fs::File;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use rusty_s3::{Bucket, Credentials, S3Action, UrlStyle};
 use serde_json::json;
 
 use crate::api::Api;
@@ -11,10 +13,15 @@ use crate::poll::eventually;
 use crate::programs;
 
 const HOST: &str = "127.0.0.86";
+const TIMEOUT: Duration = Duration::from_secs(90);
 const SECRET: &str = "s3/secret+key";
 
 /// A running server with the bucket `calls`.
-pub struct SeaweedFs(Child);
+pub struct SeaweedFs {
+    server: Child,
+    /// Its gRPC sockets have fixed paths in `/tmp`, so only one may run, even across network namespaces.
+    _lock: File,
+}
 
 impl SeaweedFs {
     /// Returns the path of the program. Call it before the test enters its own network namespace.
@@ -43,9 +50,10 @@ impl SeaweedFs {
     /// Starts it with its data in `folder`. It requires signed requests.
     pub fn start(program: &str, folder: &Path) -> Self {
         let identity = json!({"name": "pbx", "actions": ["Read", "Write", "List"], "credentials": [{"accessKey": "pbx", "secretKey": SECRET}]});
+        let admin = json!({"name": "admin", "actions": ["Admin"], "credentials": [{"accessKey": "admin", "secretKey": SECRET}]});
         std::fs::write(
             folder.join("s3.json"),
-            json!({ "identities": [identity] }).to_string(),
+            json!({ "identities": [identity, admin] }).to_string(),
         )
         .expect("the folder is writable");
         let mut server = Command::new(program);
@@ -65,14 +73,17 @@ impl SeaweedFs {
             "-volume.minFreeSpace=0",
         ]);
         server.args(["-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock"]);
-        let store = Self(
-            server
+        let lock = File::open(program).expect("it is installed");
+        lock.lock().expect("file locks work");
+        let store = Self {
+            _lock: lock,
+            server: server
                 .stdout(Stdio::null())
                 .stderr(Stdio::null())
                 .spawn()
                 .expect("it is installed"),
-        );
-        eventually(Duration::from_secs(90), "the bucket exists", || {
+        };
+        eventually(TIMEOUT, "the bucket exists", || {
             let agent = ureq::Agent::config_builder()
                 .proxy(None)
                 .build()
@@ -85,6 +96,47 @@ impl SeaweedFs {
         store
     }
 
+    /// Turns on versioning and Object Lock.
+    pub fn enable_object_lock(&self) {
+        put(
+            "",
+            "versioning",
+            "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
+        );
+        put(
+            "",
+            "object-lock",
+            "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>",
+        );
+    }
+
+    /// Writes another version of an object.
+    pub fn overwrite(&self, name: &str) {
+        put(name, "", "another version");
+    }
+
+    /// Sets the legal hold of an object's latest version to `ON` or `OFF`.
+    pub fn set_legal_hold(&self, name: &str, status: &str) {
+        put(
+            name,
+            "legal-hold",
+            &format!("<LegalHold><Status>{status}</Status></LegalHold>"),
+        );
+    }
+
+    /// Counts an object's versions and delete markers.
+    pub fn versions(&self, name: &str) -> usize {
+        let (bucket, credentials, agent) = admin();
+        let mut action = bucket.get_object(Some(&credentials), "");
+        action.query_mut().insert("versions", "");
+        let mut response = agent
+            .get(action.sign(TIMEOUT).as_str())
+            .call()
+            .expect("a listing");
+        let listing = response.body_mut().read_to_string().expect("XML");
+        listing.matches(&format!("<Key>{name}<")).count()
+    }
+
     /// An object, read past the S3 gateway.
     pub fn object(&self, name: &str) -> Option<Vec<u8>> {
         filer()
@@ -94,6 +146,31 @@ impl SeaweedFs {
     }
 }
 
+fn admin() -> (Bucket, Credentials, ureq::Agent) {
+    let endpoint = format!("http://{HOST}:8333").parse().expect("a URL");
+    let bucket = Bucket::new(endpoint, UrlStyle::Path, "calls", "us-east-1").expect("a bucket");
+    (
+        bucket,
+        Credentials::new("admin", SECRET),
+        ureq::Agent::config_builder()
+            .proxy(None)
+            .build()
+            .new_agent(),
+    )
+}
+
+/// Retries, because the S3 gateway starts after the filer.
+fn put(name: &str, subresource: &str, body: &str) {
+    let (bucket, credentials, agent) = admin();
+    let mut action = bucket.put_object(Some(&credentials), name);
+    if !subresource.is_empty() {
+        action.query_mut().insert(subresource, "");
+    }
+    eventually(TIMEOUT, &format!("PUT {name}?{subresource}"), || {
+        agent.put(action.sign(TIMEOUT).as_str()).send(body).ok()
+    });
+}
+
 fn filer() -> Api {
     Api::new(&format!("http://{HOST}:8888"), "")
 }
@@ -101,6 +178,6 @@ fn filer() -> Api {
 impl Drop for SeaweedFs {
     fn drop(&mut self) {
         // It may have exited already.
-        let _ = self.0.kill().and_then(|()| self.0.wait());
+        let _ = self.server.kill().and_then(|()| self.server.wait());
     }
 }

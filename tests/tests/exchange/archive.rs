@@ -28,9 +28,9 @@ record = "always"
 "#;
 
 /// A cluster with one recording of 440 Hz and 620 Hz, its id, and the phone of extension 1002.
-fn recorded(mut environment: Vec<(String, String)>) -> (Cluster, String, Phone) {
+fn recorded(nodes: u8, mut environment: Vec<(String, String)>) -> (Cluster, String, Phone) {
     environment.push(("STROWGER__ARCHIVE__AFTER_DAYS".to_owned(), "0".to_owned()));
-    let cluster = Cluster::start_in("basic.toml", |folder| {
+    let cluster = Cluster::sized_in(nodes, "basic.toml", |folder| {
         let path = folder.join("basic.toml");
         let site = std::fs::read_to_string(&path).expect("the fixture") + SITE;
         std::fs::write(path, site).expect("the folder is writable");
@@ -108,7 +108,7 @@ fn text(path: &Path) -> String {
 #[test]
 fn s3_archive_is_reached_by_playback_hold_and_erasure() {
     let (program, folder) = (SeaweedFs::install(), tempfile::tempdir().expect("a folder"));
-    let (cluster, id, phone) = recorded(SeaweedFs::environment(folder.path()));
+    let (cluster, id, phone) = recorded(3, SeaweedFs::environment(folder.path()));
     let store = SeaweedFs::start(&program, folder.path());
     let name = archived(&cluster, &id);
     assert!(
@@ -150,13 +150,46 @@ fn s3_archive_is_reached_by_playback_hold_and_erasure() {
 }
 
 #[test]
+fn erasure_waits_for_object_lock_and_deletes_every_version() {
+    let (program, folder) = (SeaweedFs::install(), tempfile::tempdir().expect("a folder"));
+    let (cluster, id, _phone) = recorded(1, SeaweedFs::environment(folder.path()));
+    let store = SeaweedFs::start(&program, folder.path());
+    store.enable_object_lock();
+    let name = archived(&cluster, &id);
+    store.overwrite(&name);
+    store.set_legal_hold(&name, "ON");
+    assert_eq!(store.versions(&name), 2);
+    assert_eq!(
+        cluster
+            .command(&["customer", "erase", "--number", CALLER, "--yes"])
+            .0,
+        0
+    );
+    eventually(SOON, "the alarm quotes the store", || {
+        cluster
+            .command(&["alarm", "list", "--json"])
+            .1
+            .contains("AccessDenied: Access Denied")
+            .then_some(())
+    });
+    let is_pending = || cluster.command(&["customer", "erasures"]).1.contains(&name);
+    assert!(is_pending());
+
+    store.set_legal_hold(&name, "OFF");
+    eventually(SOON, "the deletion", || {
+        (!is_pending() && !has_alarm(&cluster)).then_some(())
+    });
+    assert_eq!(store.versions(&name), 0);
+}
+
+#[test]
 fn local_copies_stay_until_the_directory_works() {
     let folder = tempfile::tempdir().expect("a folder");
     let [share, backup, key] = ["share", "backup", "key"].map(|name| folder.path().join(name));
-    let (mut cluster, id, _phone) = recorded(vec![(
-        "STROWGER__ARCHIVE__DIRECTORY".to_owned(),
-        text(&share),
-    )]);
+    let (mut cluster, id, _phone) = recorded(
+        3,
+        vec![("STROWGER__ARCHIVE__DIRECTORY".to_owned(), text(&share))],
+    );
     eventually(SOON, "the alarm", || has_alarm(&cluster).then_some(()));
     let size = assert_plays(&cluster.api(1), &id);
     let taken = verb(

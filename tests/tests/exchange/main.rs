@@ -110,6 +110,7 @@ mod renewal;
 mod repair;
 mod reports;
 mod reviews;
+mod scheduled_reports;
 mod secure_trunks;
 mod setup;
 mod site_edits;

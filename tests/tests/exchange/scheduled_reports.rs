@@ -1,0 +1,74 @@
+//! Scheduled reports after a long shutdown.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use strowger_tests::clock::{Clock, Moment};
+use strowger_tests::cluster::Cluster;
+use strowger_tests::poll::eventually;
+
+use crate::mailboxes::mail_server;
+
+const SOON: Duration = Duration::from_secs(90);
+const REPORT: &str = r#"
+[[report]]
+name = "daily"
+format = "csv"
+folder = "daily"
+email = ["boss@example.com"]
+"#;
+
+#[test]
+fn every_period_is_delivered_once_or_becomes_a_dead_letter() {
+    let mut cluster = Cluster::single_with("basic.toml", |folder| {
+        let path = folder.join("basic.toml");
+        let site = std::fs::read_to_string(&path).expect("the fixture") + REPORT;
+        std::fs::write(path, site).expect("writable");
+    });
+    cluster.kill(1);
+    let (server, inbox) = mail_server();
+    // An extra hour, so that 37 periods are due at any time of day.
+    let later = Moment::real().plus(37 * 86_400 + 3_600);
+    let clock = Clock::showing(&cluster.dir(), later).environment();
+    let mut environment = vec![
+        ("STROWGER__MAIL__SERVER", server.as_str()),
+        ("STROWGER__MAIL__FROM", "pbx@example.com"),
+    ];
+    environment.extend(
+        clock
+            .iter()
+            .map(|(key, value)| (key.as_str(), value.as_str())),
+    );
+    cluster.restart_with(1, &environment);
+    eventually(SOON, "the date is confirmed", || {
+        (cluster.command(&["clock", "confirm", &later.date()]).0 == 0).then_some(())
+    });
+    let mut subjects = BTreeSet::new();
+    let mut receive = || {
+        let mail = inbox.recv_timeout(SOON).expect("a report");
+        let subject = mail
+            .iter()
+            .find_map(|line| line.strip_prefix("Subject: "))
+            .expect("a subject");
+        assert!(subjects.insert(subject.to_owned()), "{subject} came twice");
+        assert!(
+            cluster
+                .dir()
+                .join(format!("n1/data/reports/daily/{subject}.csv"))
+                .exists()
+        );
+        subject.to_owned()
+    };
+    for _ in 0..34 {
+        receive();
+    }
+    let failed = || cluster.command_list(&["job", "list", "--kind", "report", "--state", "failed"]);
+    let mut late = failed();
+    assert!((2..=3).contains(&late.len()), "{late:?}");
+    assert_eq!(cluster.command(&["job", "retry", "--kind", "report"]).0, 0);
+    while !late.is_empty() {
+        let subject = receive();
+        late.retain(|job| job["entity"].as_str() != subject.strip_prefix("daily "));
+    }
+    assert!(failed().is_empty());
+}
