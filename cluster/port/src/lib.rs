@@ -147,6 +147,8 @@ tables! {
     DeadLetter = 53, "dead_letter";
     /// Commands and deadlines that panicked, by kind.
     Quarantine = 43, "quarantine";
+    /// Summaries of job rows, by kind and target.
+    JobQueue = 44, "job_queue";
     /// Rows of removed site objects, retained for a rollback.
     Removed = 52, "removed";
     /// Call detail records, by end time and call id. Stored apart from the contact-centre state.
@@ -244,6 +246,8 @@ tables! {
     WebCallback = 132, "web_callback";
     /// Storage use and retention progress, by tenant and client.
     ClientStorage = 141, "client_storage";
+    /// Attempts, claims and dead letters of jobs, by kind, target and item.
+    Job = 160, "job";
 }
 
 impl Table {

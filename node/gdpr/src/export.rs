@@ -29,6 +29,7 @@ use strowger_core::crm::{Case, HistorySubject, Interaction, Record, keys};
 use strowger_core::encoding::rewrite_strings;
 use strowger_core::ids::{CustomerId, MailboxName, RecordingId};
 use strowger_core::operations::dead_letter::{DeadLetterRow, Delivery};
+use strowger_core::operations::job::JobRow;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::quality::Contact;
 use strowger_core::quality::store::reviews_of;
@@ -513,6 +514,14 @@ impl<'a> Dossier<'a> {
                     "at": row.since.rfc3339(), "kind": "place in a queue", "queue": row.queue, "from": row.number,
                     "until": row.until.rfc3339(),
                 })
+            }
+            Table::Job => {
+                let mut row: JobRow = decode_row(stored)?;
+                if let Some(event) = &mut row.event {
+                    event.fields.retain(|(name, _)| name != OTHER_CUSTOMERS);
+                }
+                Some(self.erasable_texts(table, key, &encode_row(&row)))
+                    .filter(|entry| entry["data"] != json!([]))?
             }
             Table::DeadLetter => {
                 let mut row: DeadLetterRow = decode_row(stored)?;

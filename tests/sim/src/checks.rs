@@ -426,6 +426,7 @@ impl World {
         }
         self.check_events();
         self.check_delivery(&disk);
+        self.check_jobs(&state.read(), &disk);
         self.check_erasures();
         self.check_upgraded(&state.read());
         let mut records: BTreeMap<CallId, u64> = BTreeMap::new();

@@ -61,6 +61,7 @@ mod disk;
 mod erasure;
 mod exchange;
 mod faults;
+mod jobs;
 mod liveness;
 mod node;
 mod operators;

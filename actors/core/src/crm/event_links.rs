@@ -10,6 +10,7 @@ use crate::encoding::{decode_row, encode_row};
 use crate::ids::{CallId, CustomerId};
 use crate::operations::dead_letter::{DeadLetterRow, Delivery};
 use crate::operations::event::{EventRow, Value};
+use crate::operations::job::JobRow;
 use crate::outbound::task::read_task;
 use crate::ports::{RowsRead, Table};
 use crate::tables::calls::{CALL, CDR};
@@ -58,6 +59,14 @@ impl SubjectScanner<'_> {
                         .is_none(),
                 })
             }
+            Table::Job => decode_row::<JobRow>(value).is_some_and(|row| match &row.event {
+                Some(event) => !self.is_others_event(rows, event),
+                None => {
+                    let call = row.status.job.entity.parse().ok();
+                    self.other_customer(rows, call.and_then(|call| self.call_link(rows, call)))
+                        .is_none()
+                }
+            }),
             _ => false,
         }
     }

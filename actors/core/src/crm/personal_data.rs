@@ -19,6 +19,7 @@ use crate::ids::{CustomerId, Extension, TenantId};
 use crate::number::E164;
 use crate::operations::dead_letter::{DeadLetterRow, Delivery};
 use crate::operations::event::{EventRow, Value};
+use crate::operations::job::JobRow;
 use crate::outbound::campaign::CampaignRow;
 use crate::outbound::task::Task;
 use crate::ports::{RowsRead, Table};
@@ -598,6 +599,20 @@ impl<'a> SubjectScanner<'a> {
             && let ErasureAction::Becomes(value) = self.scan_event(&encode_row(event))
         {
             *event = decode_row(&value)?;
+        }
+        (erased != *row).then_some(erased)
+    }
+
+    /// The same for a job.
+    pub(crate) fn redact_job(&self, row: &JobRow) -> Option<JobRow> {
+        let mut erased = row.clone();
+        if let Some(error) = self.without_quote(&row.status.error) {
+            erased.status.error = error;
+        }
+        if let Some(event) = &row.event
+            && let ErasureAction::Becomes(value) = self.scan_event(&encode_row(event))
+        {
+            erased.event = decode_row(&value);
         }
         (erased != *row).then_some(erased)
     }

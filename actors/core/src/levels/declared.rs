@@ -46,6 +46,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("TrunkSpec.cps_out", 3),
     ("UserRow.inviter", 3),
     ("UserRow.is_disabled", 3),
+    ("WebhookSpec.concurrency", 3),
 ];
 
 /// Takes `path::Enum as StoredName { LEVEL: Variant Renamed=StoredName; }`.
@@ -193,6 +194,13 @@ variants! {
     }
     crate::operations::dead_letter::Delivery as Delivery { 2: Event Call; }
     crate::operations::event::Value as Value { 1: Text Number Absent; }
+    crate::operations::job::JobChange as JobChange { 3: Record Done Retry Discard; }
+    crate::operations::job::JobKind as JobKind {
+        3: Webhook Crm Voicemail Fax Report Transcription Archive Message;
+    }
+    crate::operations::job::JobState as JobState {
+        3: Pending Retrying Running Failed Unknown Discarded;
+    }
     crate::operations::progress::ClusterJob as Duty { 1: Report Webhook; }
     crate::operations::removed::RemovedContent as RemovedContent {
         2: Forwarding Usage Phone Token User Progress Hours;
@@ -309,7 +317,7 @@ variants! {
         2: UserAdd UserChange Review SiteRollback LocalCallEnded Block Unblock Shifts OutageStart
            OutageEnd Target SyntheticDay Fax Conversation WebCallback SecretSet DeadLetters Alarms
            AgentLoan Acknowledge RecordingArchived Transcript TrainingCall ArchivePurged;
-        3: BotRecovered ClockStep ConfirmDate;
+        3: BotRecovered ClockStep ConfirmDate Jobs;
         3: NodeRepair RestoreHold SipPasswordReset;
     }
     crate::state::command::SyncUpdate as CopyNote { 1: Wanted Failed; }
@@ -336,7 +344,7 @@ variants! {
         1: Done Call CallRefused Registered Site Refused Customer Import More Token AdminRenewed
            Phones PhoneSettings Record Case Task Erasure;
         2: Conversation Review;
-        3: UndoStarted;
+        3: Jobs UndoStarted;
     }
     crate::state::command::TaskChange as TaskChange {
         1: Next Add List Drop Again Pause OptOut OptIn;

@@ -21,6 +21,9 @@ pub struct WebhookSpec {
     /// How much of people outside the events tell.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub shows: PrivacyLevel,
+    /// Simultaneous requests. Unless it exceeds 1, events keep their total order.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub concurrency: Option<u32>,
 }
 
 impl WebhookSpec {

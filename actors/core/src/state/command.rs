@@ -39,6 +39,7 @@ use crate::number::E164;
 use crate::operations::alarm::AcknowledgementRow;
 use crate::operations::condition::NodeAlarm;
 use crate::operations::dead_letter::DeadLetterChange;
+use crate::operations::job::{JobChange, QueueId};
 use crate::operations::progress::JobCursor;
 use crate::pbx::blocklist::BlockRow;
 use crate::pbx::business_hours::OpenTimes;
@@ -398,6 +399,8 @@ pub enum Command {
     },
     /// The dead-letter list changes.
     DeadLetters(DeadLetterChange),
+    /// The jobs of a queue change.
+    Jobs(QueueId, JobChange),
     /// Cluster-wide alarms were raised, and then these were cleared.
     Alarms {
         /// The reporting node.
@@ -806,6 +809,13 @@ pub enum Reply {
     Conversation(ConversationReply),
     /// A review was opened or changed.
     Review(crate::ids::ReviewId),
+    /// Jobs were retried or discarded.
+    Jobs {
+        /// How many.
+        changed: u64,
+        /// The log index, for which the proposer's node waits.
+        index: u64,
+    },
 }
 
 /// Why a command was refused.

@@ -188,6 +188,8 @@ pub struct State {
     pub removed: RowTable<RemovedRow>,
     /// Messages that a webhook or CRM has rejected, oldest first.
     pub dead_letters: RowTable<DeadLetterRow>,
+    /// Summaries of the job rows on disk.
+    pub job_queues: RowTable<crate::operations::job::JobQueueRow>,
     /// Cluster-wide alarms for which `alarm.raised` was emitted, by code and cause.
     pub alarms: RowTable<NodeAlarm>,
     /// Acknowledgements of alarms, by code.
@@ -238,7 +240,7 @@ pub struct State {
 impl State {
     /// Every table, in the order in which changes are written. The hash of the state depends on
     /// this order.
-    pub(crate) fn tables(&mut self) -> [&mut dyn StoredTable; 43] {
+    pub(crate) fn tables(&mut self) -> [&mut dyn StoredTable; 44] {
         // Every field is named here, so that none can be forgotten.
         let Self {
             nodes,
@@ -284,6 +286,7 @@ impl State {
             alarms,
             acknowledgements,
             quarantine,
+            job_queues,
             // Stored in other ways.
             meta: _,
             compare: _,
@@ -352,6 +355,7 @@ impl State {
             alarms,
             acknowledgements,
             quarantine,
+            job_queues,
         ]
     }
 

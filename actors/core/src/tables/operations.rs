@@ -10,12 +10,13 @@ use crate::clients::storage::ClientStorageRow;
 use crate::cluster::address::{AddressRow, NodeRow};
 use crate::cluster::meta::{META_KEY, MetaRow};
 use crate::encoding::decode;
-use crate::ids::{ClientName, NodeId, TokenId, mint};
+use crate::ids::{ClientName, NodeId, RecordingId, TokenId, mint};
 use crate::limits;
 use crate::operations::alarm::AcknowledgementRow;
 use crate::operations::condition::NodeAlarm;
 use crate::operations::dead_letter::{DeadLetterRow, Delivery};
 use crate::operations::event::{EventRow, Value, event_position};
+use crate::operations::job::{JobQueueRow, JobRow, QueueId};
 use crate::operations::progress::{ClusterJob, JobCursor};
 use crate::operations::quarantine::QuarantineRow;
 use crate::operations::removed::RemovedRow;
@@ -43,6 +44,8 @@ register! {
     EVENT,
     AUDIT,
     DEAD_LETTER<DeadLetterRow, u64> in dead_letters,
+    JOB,
+    JOB_QUEUE<JobQueueRow, QueueId> in job_queues,
     CLIENT_STORAGE,
     TOKEN<TokenRow, TokenId> in tokens,
     USER<UserRow, String> in users,
@@ -194,6 +197,23 @@ pub const DEAD_LETTER: Declaration<DeadLetterRow, u64> = Declaration {
     }),
 };
 
+pub const JOB: Declaration<JobRow> = Declaration {
+    table: Table::Job,
+    level: 3,
+    contents: "Failed and delayed jobs, with the provider's error and a webhook's event",
+    key: Key::Disk(JobRow::key),
+    client: Client::Own(job_client),
+    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_job(row))),
+    parent: None,
+    retention: Retention::Rule(Period::Records),
+};
+
+pub const JOB_QUEUE: Declaration<JobQueueRow, QueueId> = Declaration::system(
+    Table::JobQueue,
+    3,
+    Key::memory(|row: &JobQueueRow| row.id.clone()),
+);
+
 pub const CLIENT_STORAGE: Declaration<ClientStorageRow> = Declaration {
     table: Table::ClientStorage,
     level: 2,
@@ -248,6 +268,21 @@ pub const BAN: Declaration<BanRow, BanKey> = Declaration {
     parent: None,
     retention: Retention::Until("the ban ends"),
 };
+
+fn job_client(at: &Context<'_>, row: &JobRow) -> Option<ClientName> {
+    if let Some(event) = &row.event {
+        return event_client(at, event).or_else(|| row.client.clone());
+    }
+    let entity = &row.status.job.entity;
+    let recording = |id: RecordingId| (Table::Recording, id.0.to_be_bytes().to_vec());
+    let (table, key) = entity
+        .parse()
+        .map(|id| at.call(id))
+        .or_else(|_| entity.parse().map(|id| at.conversation(id)))
+        .or_else(|_| entity.parse().map(recording))
+        .ok()?;
+    super::declaration(table).client(at, &at.rows.get(table, &key)?)
+}
 
 fn event_client(at: &Context<'_>, row: &EventRow) -> Option<ClientName> {
     let field = |wanted: &str| match &row.fields.iter().find(|(name, _)| name == wanted)?.1 {

@@ -62,6 +62,7 @@ mod hold;
 mod host;
 mod hours;
 mod import_undo;
+mod jobs;
 mod join;
 mod lamps;
 mod layers;

@@ -135,6 +135,7 @@ impl State {
         for row in &old {
             if row.client.as_ref() == Some(client.1) && !row.is_held && !row.is_message {
                 self.release_flow_recording_quota(row.spoken_ms());
+                self.note_untranscribed(rows, row.id);
                 self.writer(rows)
                     .delete(Table::Recording, &row.id.0.to_be_bytes());
             }

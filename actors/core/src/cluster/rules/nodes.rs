@@ -186,7 +186,7 @@ impl State {
     /// A cluster was founded from a backup. The nodes that the backup knew are not part of it, and
     /// nobody can go on with their calls. Each call leaves its record. The far ends are told
     /// nothing, because they may still be talking in the cluster from which the backup was taken.
-    pub(crate) fn reset_after_restore(&mut self, rows: &dyn Rows) -> Reply {
+    pub(crate) fn reset_after_restore(&mut self, rows: &mut dyn Rows) -> Reply {
         for address in self.addresses.iter_mut_if(|_| true) {
             address.holder = None;
             address.barred.clear();
@@ -210,6 +210,7 @@ impl State {
         self.reprovision_after_restore(rows);
         self.clear_subscriptions();
         self.reset_jobs_after_restore();
+        self.close_restored_jobs(rows);
         self.reset_removed_after_restore();
         // The backup may hold sessions that were revoked since.
         self.end_sessions(|_| true);
@@ -296,7 +297,7 @@ impl State {
     /// Puts a site in force. Live calls go on; counters stay. `rollback` is the version that it equals.
     pub(crate) fn apply_site(
         &mut self,
-        rows: &dyn Rows,
+        rows: &mut dyn Rows,
         apply: SiteApply,
         leaving: RemovalMode,
         rollback: Option<u64>,
@@ -371,6 +372,7 @@ impl State {
         self.reconcile_callbacks(&site);
         self.reconcile_tokens(&site, data);
         self.reconcile_users(&site);
+        self.retire_webhooks(rows, before.as_deref(), &site);
         self.reconcile_jobs(before.as_deref(), &site, leaving);
         self.reconcile_targets(before.as_deref(), &site);
         self.reconcile_case_owners(before.as_deref(), &site);

@@ -423,7 +423,7 @@ impl State {
         }
     }
 
-    fn resolve_problem(
+    pub(crate) fn resolve_problem(
         &mut self,
         rows: &mut dyn Rows,
         row: &mut ConversationRow,

@@ -8,6 +8,7 @@ use crate::call::cdr::CdrRow;
 use crate::crm::keys;
 use crate::ids::TenantId;
 use crate::limits;
+use crate::operations::job::{Job, JobKind, MAIL_TARGET, QueueId};
 use crate::operations::removed::{RemovedContent, RemovedRow};
 use crate::outbound::task::{keys as task_keys, read_task};
 use crate::ports::{Rows, Table};
@@ -129,7 +130,16 @@ impl State {
             Table::Recording => {
                 self.release_flow_recording_quota(decode_row::<RecordingRow>(value)?.spoken_ms())
             }
-            Table::Message => self.delete_voicemail(&decode_row::<VoicemailRow>(value)?.key()),
+            Table::Message => {
+                let row: VoicemailRow = decode_row(value)?;
+                if row.is_to_mail {
+                    self.batch.expired_jobs.push((
+                        QueueId::new(JobKind::Voicemail, MAIL_TARGET),
+                        Job::for_voicemail(&row),
+                    ));
+                }
+                self.delete_voicemail(&row.key());
+            }
             Table::Removed => {
                 if let RemovedContent::User(user) = decode_row::<RemovedRow>(value)?.content {
                     self.batch.secrets.push((user.totp_secret(), None));

@@ -21,8 +21,11 @@ impl State {
     /// Writes what the entry touched and returns the wake-ups.
     pub(crate) fn flush(&mut self, rows: &mut dyn Rows) -> Vec<Wake> {
         let old = if self.batch.prune {
-            let has_backlog = self.sweep_clients(rows) | self.expire_journals(rows);
-            self.find_expired(rows, has_backlog)
+            let has_backlog =
+                self.sweep_clients(rows) | self.expire_journals(rows) | self.sweep_jobs(rows);
+            let old = self.find_expired(rows, has_backlog);
+            self.preserve_jobs(rows, &old);
+            old
         } else {
             Vec::new()
         };

@@ -837,6 +837,7 @@ impl State {
                 self.batch.secrets.push(((tenant, name), sealed));
                 Reply::Done
             }
+            Command::Jobs(queue, change) => self.change_jobs(rows, &queue, change),
             Command::DeadLetters(change) => self.change_dead_letters(rows, change),
             Command::LocalCallEnded(cdr) => self.local_call_ended(rows, *cdr),
         }

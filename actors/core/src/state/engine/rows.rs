@@ -57,6 +57,7 @@ macro_rules! keys {
 
 keys! {
     Vec<u8>: |key| key.clone();
+    crate::operations::job::QueueId: |key| key.prefix();
     String: |key| key.as_bytes().to_vec();
     (String, String): |key| [key.0.as_bytes(), key.1.as_bytes()].join(&0);
     u64: |id| id.to_be_bytes().to_vec();

@@ -28,6 +28,7 @@ use crate::ids::{
 };
 use crate::limits;
 use crate::operations::event::{EventRow, Value};
+use crate::operations::job::{Job, QueueId};
 use crate::ports::{Rows, Table};
 use crate::quality;
 use crate::recording::RecordingRow;
@@ -80,6 +81,8 @@ pub(crate) struct Batch {
     pub(crate) guided: (CallId, u32),
     pub(crate) compare: bool,
     pub(crate) prune: bool,
+    /// Undelivered jobs whose content this sweep deletes.
+    pub(crate) expired_jobs: Vec<(QueueId, Job)>,
     pub(crate) wakes: Vec<Wake>,
     /// The name of the person or program whose command is being applied, if it is one's.
     pub(crate) author: Option<String>,

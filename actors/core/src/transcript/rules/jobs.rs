@@ -2,6 +2,7 @@
 
 use crate::ids::RecordingId;
 use crate::operations::event::Value;
+use crate::operations::job::{JobKind, QueueId};
 use crate::ports::{Rows, Table};
 use crate::quality::{Contact, Origin, ReviewRequest};
 use crate::recording::RecordingRow;
@@ -105,6 +106,11 @@ impl State {
                 let endpoint = self
                     .transcription_endpoint(&recording)
                     .ok_or_else(missing)?;
+                self.delete_job(
+                    rows,
+                    &QueueId::new(JobKind::Transcription, &endpoint),
+                    &id.to_string(),
+                );
                 store(&mut self.writer(rows), &mut row, Some(endpoint));
                 return Ok(Reply::Done);
             }

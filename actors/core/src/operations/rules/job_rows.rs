@@ -1,0 +1,115 @@
+//! Stores job rows, and keeps their queues' summaries.
+
+use crate::ids::RecordingId;
+use crate::operations::dead_letter::Delivery;
+use crate::operations::event::{EventRow, event_key};
+use crate::operations::job::{
+    EXPIRED, Job, JobKind, JobQueueRow, JobRow, JobState, JobStatus, QueueId, webhook_of,
+};
+use crate::ports::{Rows, Table};
+use crate::state::engine::store::truncate_for_audit;
+use crate::state::{State, decode_row};
+use crate::transcript::TranscriptRow;
+
+impl State {
+    pub(crate) fn job_queue(&mut self, id: &QueueId) -> &mut JobQueueRow {
+        let since = self.meta.now;
+        self.job_queues.get_or_insert_with(id, || JobQueueRow {
+            id: id.clone(),
+            dead_letters: 0,
+            since,
+            queued_index: 0,
+            probe_index: 0,
+            is_orphaned: false,
+            swept_to: None,
+            removed_webhook: None,
+        })
+    }
+
+    /// A job's row with a new status, not yet stored.
+    pub(crate) fn job_row(
+        &mut self,
+        rows: &dyn Rows,
+        queue: &QueueId,
+        mut status: JobStatus,
+    ) -> JobRow {
+        status.error = truncate_for_audit(status.error);
+        let (now, is_closed) = (self.meta.now, !status.state.is_open());
+        // A row without content gets a retention period of its own.
+        let has_content = status.error != EXPIRED && status.state != JobState::Discarded;
+        if let Some(row) = queue.row(rows, &status.job.item).filter(|_| has_content) {
+            return JobRow {
+                status,
+                updated_at: now,
+                is_detached: row.is_detached || is_closed,
+                ..row
+            };
+        }
+        let position = status
+            .job
+            .event_position()
+            .filter(|_| has_content && queue.kind == JobKind::Webhook);
+        JobRow {
+            id: self.mint_id(),
+            queue: queue.clone(),
+            status,
+            created_at: now,
+            updated_at: now,
+            is_detached: is_closed,
+            event: position.and_then(|position| self.event_at(rows, position)),
+            client: self
+                .sites
+                .values()
+                .find_map(|row| webhook_of(&row.site, queue)?.client.clone()),
+        }
+    }
+
+    /// An event from the log, or from a dead letter of feature level 2.
+    fn event_at(&self, rows: &dyn Rows, (index, part): (u64, u32)) -> Option<EventRow> {
+        if let Some(value) = rows.get(Table::Event, &event_key(index, part)) {
+            return decode_row(&value);
+        }
+        self.dead_letters
+            .values()
+            .find_map(|row| match &row.delivery {
+                Delivery::Event {
+                    position, event, ..
+                } if *position == (index, part) => Some(event.clone()),
+                Delivery::Event { .. } | Delivery::Call { .. } => None,
+            })
+    }
+
+    pub(crate) fn store_job(&mut self, rows: &mut dyn Rows, row: &JobRow) {
+        self.delete_job(rows, &row.queue, &row.status.job.item);
+        self.writer(rows).put(Table::Job, &row.key(), row);
+        let summary = self.job_queue(&row.queue);
+        if summary.dead_letters == 0 {
+            summary.since = row.updated_at;
+        }
+        summary.dead_letters += u64::from(is_dead_letter(row));
+    }
+
+    pub(crate) fn delete_job(&mut self, rows: &mut dyn Rows, queue: &QueueId, item: &str) {
+        if let Some(row) = queue.row(&*rows, item) {
+            self.writer(rows).delete(Table::Job, &row.key());
+            let summary = self.job_queue(queue);
+            summary.dead_letters = summary
+                .dead_letters
+                .saturating_sub(is_dead_letter(&row).into());
+        }
+    }
+
+    /// Notes a recording that expires before its transcription.
+    pub(crate) fn note_untranscribed(&mut self, rows: &dyn Rows, id: RecordingId) {
+        if let Some(endpoint) = TranscriptRow::read(rows, id).and_then(|row| row.pending_at) {
+            self.batch.expired_jobs.push((
+                QueueId::new(JobKind::Transcription, &endpoint),
+                Job::new(id, id),
+            ));
+        }
+    }
+}
+
+fn is_dead_letter(row: &JobRow) -> bool {
+    matches!(row.status.state, JobState::Failed | JobState::Unknown)
+}

@@ -1,0 +1,53 @@
+//! Runners and operators that race over a few job rows, from any node.
+
+use strowger_core::operations::job::{
+    Job, JobChange, JobKind, JobState, JobStatus, MAIL_TARGET, QueueId,
+};
+use strowger_core::ports::RowsRead;
+use strowger_core::state::State;
+use strowger_core::state::command::Command;
+
+use crate::world::World;
+
+fn queue() -> QueueId {
+    QueueId::new(JobKind::Fax, MAIL_TARGET)
+}
+
+/// A random change of one of three jobs.
+pub fn change(world: &mut World) -> Option<Command> {
+    let job = Job::new(world.chance.within(1, 3), "");
+    let change = match world.chance.within(0, 6) {
+        0 => JobChange::Done(job.item),
+        1 => JobChange::Retry(vec![job]),
+        2 => JobChange::Discard(vec![job]),
+        _ => JobChange::Record(JobStatus::new(
+            job,
+            *world.chance.pick(&JobState::ALL)?,
+            "550",
+        )),
+    };
+    Some(Command::Jobs(queue(), change))
+}
+
+impl World {
+    /// No job is both queued and closed, and the alarm counts exactly the stored dead letters.
+    pub fn check_jobs(&mut self, state: &State, disk: &impl RowsRead) {
+        let (queue, mut stored) = (queue(), 0);
+        for row in queue.rows(disk, false) {
+            stored += u64::from(row.status.state != JobState::Discarded);
+            if queue.row(disk, &row.status.job.item).as_ref() != Some(&row) {
+                self.broken("jobs", format!("job {} has two rows", row.status.job.item));
+            }
+        }
+        let counted = state
+            .job_queues
+            .get(&queue)
+            .map_or(0, |row| row.dead_letters);
+        if counted != stored {
+            self.broken(
+                "jobs",
+                format!("{counted} dead letters counted, {stored} stored"),
+            );
+        }
+    }
+}
