@@ -334,7 +334,14 @@ pub enum Verb {
         #[command(subcommand)]
         verb: super::operations::restore_hold::RestoreVerb,
     },
-    /// Messages rejected by a webhook or CRM
+    /// Pending and failed deliveries, and paused providers
+    #[command(alias = "jobs")]
+    Job {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: super::operations::job::JobVerb,
+    },
+    /// Failed jobs, by receiver
     DeadLetter {
         /// The subcommand.
         #[command(subcommand)]

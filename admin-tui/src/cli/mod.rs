@@ -181,6 +181,7 @@ fn carry_out(
         Verb::Certificate { verb } => security::certificate::run(&session()?, verb),
         Verb::Import { verb } => crm::import_runs::run(&session()?, verb),
         Verb::Restore { verb } => operations::restore_hold::run(&session()?, verb),
+        Verb::Job { verb } => operations::job::run(&session()?, verb),
         Verb::DeadLetter { verb } => operations::dead_letter::run(&session()?, verb),
         Verb::Review { verb } => quality::run(&session()?, verb),
         Verb::Cdr { verb } => call::cdr::run(&session()?, &verb),

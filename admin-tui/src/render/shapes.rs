@@ -160,6 +160,14 @@ shapes! {
     DEAD_LETTER: ["ID" "id", "RECEIVER" "receiver", "REJECTED" "rejected_at", "REASON" "reason",
         "EVENT" "event", "ENTITY" "entity", "RESENDING" "resending"],
         csv ["id" "kind" "receiver" "event" "entity" "reason" "rejected_at" "resending"];
+    /// An undelivered job.
+    JOB: ["ID" "id", "STATE" "state", "ERROR" "error", "TIME" "at", "ENTITY" "entity",
+        "ATTEMPTS" "attempts"],
+        csv ["id" "kind" "target" "state" "entity" "event" "campaign" "attempts" "error" "at"];
+    /// A job queue.
+    JOB_QUEUE: ["KIND" "kind", "TARGET" "target", "PENDING" "pending", "FAILED" "failed",
+        "UNKNOWN" "unknown", "PAUSED" "paused", "ERROR" "error"],
+        csv ["kind" "target" "pending" "failed" "unknown" "paused" "error"];
     /// Outbound work that is held after a restore.
     RESTORE_HOLD: ["ITEM" "id", "PENDING" "pending", "BEFORE RESUMING" "next"],
         csv ["id" "pending" "next" "since_at"];

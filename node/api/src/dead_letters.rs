@@ -1,18 +1,18 @@
-//! Dead letters: messages that a webhook or CRM has rejected.
+//! Dead letters: jobs that have failed.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// A rejected message.
+/// A failed job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DeadLetter {
     /// `dl_…`.
     pub id: String,
-    /// `webhook` or `crm`.
+    /// The kind of job, such as `webhook` or `crm`.
     pub kind: String,
-    /// The name of the webhook or CRM.
+    /// Its target, such as the name of a webhook.
     pub receiver: String,
-    /// The event type; `null` for a CRM.
+    /// The event type; `null` except for a webhook.
     pub event: Option<String>,
     /// The id of the call or other entity.
     pub entity: String,

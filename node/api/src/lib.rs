@@ -27,6 +27,7 @@ mod figures;
 mod hours;
 mod import_runs;
 mod imports;
+mod jobs;
 mod ladder;
 mod limits;
 mod live;
@@ -111,6 +112,7 @@ pub use self::figures::{
 pub use self::hours::{Hours, HoursDay, HoursTime};
 pub use self::import_runs::{ImportRun, SparedRow};
 pub use self::imports::ImportCheck;
+pub use self::jobs::{Job, JobFilter, JobQueue, JobsChanged};
 pub use self::ladder::{Ladder, LadderStep, SipTrace};
 pub use self::limits::{Ban, Limit, LimitReport, LimitedCall, ManualBan, NewBan};
 pub use self::live::{Agent, AgentParty, Call, Leg, Queue, Registration};

@@ -1,6 +1,7 @@
 //! The metrics text for Prometheus, from the same figures as the rest of the interface.
 
 pub mod channels;
+pub mod jobs;
 
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};

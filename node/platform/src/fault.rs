@@ -291,6 +291,8 @@ pub mod code {
     pub const CALLS_UNWRITTEN: &str = "SW0665";
     /// Another program does not take the events that are sent to it.
     pub const WEBHOOK_DOWN: &str = "SW0672";
+    /// Jobs wait for a target that has left the site.
+    pub const JOBS_ORPHANED: &str = "SW1000";
     /// The connector of a channel account is failing.
     pub const CONNECTOR_DOWN: &str = "SW0810";
     /// An IMAP server lists e-mails that it does not deliver.

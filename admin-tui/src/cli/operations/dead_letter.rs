@@ -1,4 +1,4 @@
-//! `strowger dead-letter …`: messages that a webhook or CRM has rejected.
+//! `strowger dead-letter …`: failed jobs, by receiver.
 
 use clap::Subcommand;
 use strowger_api::ops;
@@ -15,12 +15,12 @@ pub enum DeadLetterVerb {
     List(GenericListArgs),
     /// Resend dead letters; any rejected again return to the list
     Resend {
-        /// Dead letter ID, or webhook or CRM name
+        /// Dead letter ID, or receiver name
         selector: String,
     },
     /// Discard dead letters without sending
     Discard {
-        /// Dead letter ID, or webhook or CRM name
+        /// Dead letter ID, or receiver name
         selector: String,
     },
 }

@@ -5,4 +5,5 @@ pub mod dead_letter;
 pub mod doctor;
 pub mod error_page;
 pub mod events;
+pub mod job;
 pub mod restore_hold;

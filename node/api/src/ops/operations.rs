@@ -15,13 +15,25 @@ operations! {
     /// Acknowledges the active alarms with a code, until they clear, spread or change severity.
     alarm_acknowledge(code): POST "/v1/alarms/{code}/acknowledge" -> _,
         "alarm acknowledge" [All, No, No], Standard, errors [404, 503];
-    /// Lists dead letters (messages rejected by a webhook or CRM), oldest first.
+    /// Lists undelivered jobs, dead letters first.
+    job_list(): GET "/v1/jobs" query(JobFilter) -> [Job],
+        "job list" [No, No, No], Standard, errors [400];
+    /// Lists the job queues that have a backlog, dead letters or an open circuit breaker.
+    job_status(): GET "/v1/job-queues" -> [JobQueue],
+        "job status" [No, No, No], Standard;
+    /// Queues jobs at once, and probes their providers. Without `state` or `id`, it takes failed and retrying jobs.
+    job_retry(): POST "/v1/jobs/retry" body(JobFilter) -> JobsChanged,
+        "job retry" [No, No, No], Untimed, errors [400, 404, 409];
+    /// Drops jobs without delivering them. Without `state` or `id`, it takes failed jobs.
+    job_discard(): POST "/v1/jobs/discard" body(JobFilter) -> JobsChanged,
+        "job discard" [No, No, No], Untimed, errors [400, 404, 409];
+    /// Lists up to 10,000 dead letters per receiver, oldest first.
     dead_letter_list(): GET "/v1/dead-letters" -> [DeadLetter],
         "dead-letter list" [No, No, No], Standard;
-    /// Queues dead letters for delivery. `selector` is an id, or the name of a webhook or CRM. Returns their `count`.
+    /// Queues dead letters for delivery. `selector` is an id, or the name of a receiver. Returns their `count`.
     dead_letter_resend(selector): POST "/v1/dead-letters/{selector}/resend" -> _,
         "dead-letter resend" [No, No, No], Standard, errors [404, 409];
-    /// Deletes dead letters. `selector` is an id, or the name of a webhook or CRM. Returns their `count`.
+    /// Deletes dead letters. `selector` is an id, or the name of a receiver. Returns their `count`.
     dead_letter_discard(selector): DELETE "/v1/dead-letters/{selector}" -> _,
         "dead-letter discard" [No, No, No], Standard, errors [404];
     /// Lists the outbound work that is held since a restore.

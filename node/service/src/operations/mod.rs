@@ -2,4 +2,5 @@
 
 pub(crate) mod alarm_events;
 pub mod event_readers;
+pub mod job_inventory;
 pub mod open_alarms;

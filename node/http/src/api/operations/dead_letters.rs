@@ -1,91 +1,79 @@
-//! The dead-letter list: reading, resending and discarding.
+//! The dead-letter list: the failed jobs of every kind but channel messages.
+
+use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::Path;
 use serde_json::{Value, json};
 use strowger_api as api;
-use strowger_core::limits::OWED_WRITTEN;
-use strowger_core::operations::dead_letter::{DeadLetterChange, DeadLetterRow};
-use strowger_core::state::command::{Command, Rejection};
+use strowger_core::state::command::Rejection;
 use strowger_service::NodeContext;
-use strowger_service::commit::wait_applied;
 use strowger_service::error::ApiError;
+use strowger_service::operations::job_inventory::{JobEntry, read_jobs};
 use strowger_service::reader::Unscoped;
-use strowger_service::view::operations::dead_letters::{dead_letter, id};
+use strowger_service::view::operations::jobs::dead_letter;
 
-pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::DeadLetter>> {
-    Json(
-        context
-            .state
-            .read()
-            .dead_letters
-            .values()
-            .map(dead_letter)
-            .collect(),
-    )
+use super::jobs::{LISTED_MAX, Selection};
+
+pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::DeadLetter>>, ApiError> {
+    let mut letters: Vec<JobEntry> = read(&context, LISTED_MAX, |_| true).await?;
+    letters.sort_by_key(|entry| entry.dead_letter);
+    Ok(Json(letters.into_iter().map(dead_letter).collect()))
 }
 
 pub async fn resend(
     Unscoped(context): Unscoped,
     Path(selector): Path<String>,
 ) -> Result<Json<Value>, ApiError> {
-    let selected = select(&context, &selector)?;
-    if let Some(row) = selected
-        .iter()
-        .find(|row| !context.state.read().can_resend(row))
-    {
+    let selection = select(&context, selector).await?;
+    if let Some(id) = &selection.unretryable {
         let why = format!(
-            "the receiver of {} was removed or belongs to another client; restore it in the site \
-             file, or discard the message",
-            id(row)
+            "{id} has expired, or its receiver was removed or belongs to another client; restore the \
+             receiver in the site file, or discard the message"
         );
         return Err(ApiError::from_rejection(&Rejection::Conflict(why)));
     }
-    change(&context, &selected, DeadLetterChange::Resend).await
+    let changed = selection.commit(&context, true).await?;
+    Ok(Json(json!({ "count": changed.count })))
 }
 
 pub async fn discard(
     Unscoped(context): Unscoped,
     Path(selector): Path<String>,
 ) -> Result<Json<Value>, ApiError> {
-    let selected = select(&context, &selector)?;
-    let count = change(&context, &selected, DeadLetterChange::Remove).await?;
-    wait_applied(&context, |state| {
-        selected
+    let selection = select(&context, selector).await?;
+    let changed = selection.commit(&context, false).await?;
+    Ok(Json(json!({ "count": changed.count })))
+}
+
+async fn select(context: &Arc<NodeContext>, selector: String) -> Result<Selection, ApiError> {
+    let missing = ApiError::not_found(format!(
+        "dead letter with the id or receiver \"{selector}\""
+    ));
+    let matches = move |entry: &JobEntry| {
+        entry.queue.target == selector || entry.dead_letter_id().as_ref() == Some(&selector)
+    };
+    let selection: Selection = read(context, usize::MAX, matches).await?;
+    (selection.count > 0).then_some(selection).ok_or(missing)
+}
+
+/// `limit` applies to each receiver.
+async fn read<T: FromIterator<JobEntry> + Default + Send + 'static>(
+    context: &Arc<NodeContext>,
+    limit: usize,
+    matches: impl Fn(&JobEntry) -> bool + Send + 'static,
+) -> Result<T, ApiError> {
+    read_jobs(context, move |jobs| {
+        let queues = jobs.queues();
+        queues
             .iter()
-            .all(|row| !state.dead_letters.contains_key(&row.id))
+            .flat_map(|queue| {
+                let entries = jobs.stored(queue, false).chain(jobs.stored(queue, true));
+                entries
+                    .filter(|entry| entry.dead_letter.is_some() && matches(entry))
+                    .take(limit)
+            })
+            .collect()
     })
-    .await;
-    Ok(count)
-}
-
-fn select(context: &NodeContext, selector: &str) -> Result<Vec<DeadLetterRow>, ApiError> {
-    let state = context.state.read();
-    let matches =
-        |row: &&DeadLetterRow| row.delivery.receiver().1 == selector || id(row) == selector;
-    let selected: Vec<DeadLetterRow> = state
-        .dead_letters
-        .values()
-        .filter(matches)
-        .cloned()
-        .collect();
-    if selected.is_empty() {
-        return Err(ApiError::not_found(format!(
-            "dead letter with the id or receiver \"{selector}\""
-        )));
-    }
-    Ok(selected)
-}
-
-/// Commits in batches, so that no log entry delays calls.
-async fn change(
-    context: &NodeContext,
-    rows: &[DeadLetterRow],
-    change: fn(Vec<u64>) -> DeadLetterChange,
-) -> Result<Json<Value>, ApiError> {
-    for batch in rows.chunks(OWED_WRITTEN) {
-        let command = Command::DeadLetters(change(batch.iter().map(|row| row.id).collect()));
-        context.commit(&command).await?;
-    }
-    Ok(Json(json!({ "count": rows.len() })))
+    .await
 }

@@ -4,12 +4,17 @@ pub mod backup;
 pub mod dead_letters;
 pub mod events;
 pub mod health;
+pub mod jobs;
 pub mod restore_hold;
 
 routes! {
     alarm_list => strowger_service::operations::open_alarms::list,
     events => events::connect,
     alarm_acknowledge => strowger_service::operations::open_alarms::acknowledge,
+    job_list => jobs::list,
+    job_status => jobs::status,
+    job_retry => jobs::retry,
+    job_discard => jobs::discard,
     dead_letter_list => dead_letters::list,
     dead_letter_resend => dead_letters::resend,
     dead_letter_discard => dead_letters::discard,

@@ -177,7 +177,7 @@ pub fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     holds(state, now, &called, &mut found);
     workplaces(state, &called, &mut found);
     found.extend(cases::findings(state));
-    found.extend(super::dead_letters::findings(state));
+    found.extend(super::jobs::findings(state));
     found.extend(super::restore_hold::finding(state));
     found.extend(super::quarantine::findings(state));
     extensions(state, now, &mut found);

@@ -2,7 +2,7 @@
 
 pub mod alarms;
 pub(crate) mod backups;
-pub mod dead_letters;
+pub mod jobs;
 pub(crate) mod quarantine;
 pub mod restore_hold;
 

@@ -1,0 +1,146 @@
+//! `strowger job …`: pending and failed deliveries, and paused providers.
+
+use std::time::Duration;
+
+use clap::Subcommand;
+use serde_json::{Value, json};
+use strowger_api::{JobFilter, ops};
+
+use crate::cli::Session;
+use crate::cli::call::cdr::resolve_time;
+use crate::cli::listing::{self, GenericListArgs};
+use crate::error::{Exit, Failure};
+use crate::limits;
+use crate::render::{self, Output, shape};
+
+/// A large backlog takes hundreds of commits.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// Verbs of jobs.
+#[derive(Debug, Subcommand)]
+pub enum JobVerb {
+    /// Show each target's backlog, failures and circuit breaker
+    Status(GenericListArgs),
+    /// List undelivered jobs, failed ones first
+    List(JobFilterArgs),
+    /// Retry jobs now; by default, the failed and retrying ones
+    Retry(JobChangeArgs),
+    /// Drop jobs without delivering them; by default, the failed ones
+    Discard(JobChangeArgs),
+}
+
+/// Selects jobs.
+#[derive(Debug, clap::Args)]
+pub struct JobFilterArgs {
+    /// Job or dead letter ID
+    id: Option<String>,
+    /// Filter by kind
+    #[arg(long, value_parser = ["webhook", "crm", "voicemail", "fax", "report", "transcription", "archive", "message"])]
+    kind: Option<String>,
+    /// Filter by webhook, CRM, report, endpoint or account
+    #[arg(long, value_name = "NAME")]
+    target: Option<String>,
+    /// Filter by state; pending includes retrying
+    #[arg(long, value_parser = ["pending", "retrying", "running", "failed", "unknown"])]
+    state: Option<String>,
+    /// Filter by campaign
+    #[arg(long, value_name = "NAME")]
+    campaign: Option<String>,
+    /// Start time, such as 2026-03-01 or today
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    from: Option<String>,
+    /// End time, exclusive
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    to: Option<String>,
+    /// Filter by text in the last error
+    #[arg(long, value_name = "TEXT")]
+    error: Option<String>,
+    /// At most this many jobs
+    #[arg(long, value_name = "N")]
+    limit: Option<usize>,
+}
+
+/// Selects the jobs to change.
+#[derive(Debug, clap::Args)]
+pub struct JobChangeArgs {
+    #[command(flatten)]
+    filter: JobFilterArgs,
+    /// Apply to every kind and target
+    #[arg(long)]
+    all: bool,
+}
+
+impl JobFilterArgs {
+    fn into_filter(self, all: bool) -> JobFilter {
+        let time = |text: String| resolve_time(&text, jiff::Timestamp::now());
+        JobFilter {
+            id: self.id,
+            kind: self.kind,
+            target: self.target,
+            state: self.state,
+            campaign: self.campaign,
+            from: self.from.map(time),
+            to: self.to.map(time),
+            error: self.error,
+            limit: self.limit,
+            all: Some(all),
+        }
+    }
+}
+
+/// Runs a verb of jobs.
+pub fn run(session: &Session, verb: JobVerb) -> Result<Exit, Failure> {
+    let (request, args, done) = match verb {
+        JobVerb::Status(args) => {
+            return listing::list_generic(session, (ops::job_status(), &shape::JOB_QUEUE), &args);
+        }
+        JobVerb::List(args) => return list(session, args.into_filter(false)),
+        JobVerb::Retry(args) => (ops::job_retry(), args, "queued"),
+        JobVerb::Discard(args) => (ops::job_discard(), args, "discarded"),
+    };
+    let changed = session
+        .client
+        .fork(CHANGE_TIMEOUT)?
+        .send(request, &args.filter.into_filter(args.all))?;
+    let exit = session.print(&match changed.skipped {
+        _ if session.output == Output::Json => render::json(&json!(changed)),
+        0 => format!("{} {done}\n", changed.count),
+        skipped => format!(
+            "{} {done}; {skipped} skipped: being sent, expired, target removed or outbox full\n",
+            changed.count
+        ),
+    })?;
+    Ok(if changed.skipped > 0 {
+        Exit::Refused
+    } else {
+        exit
+    })
+}
+
+fn list(session: &Session, filter: JobFilter) -> Result<Exit, Failure> {
+    let request = ops::job_list().params(&[
+        ("id", filter.id),
+        ("kind", filter.kind),
+        ("target", filter.target),
+        ("state", filter.state),
+        ("campaign", filter.campaign),
+        ("from", filter.from),
+        ("to", filter.to),
+        ("error", filter.error),
+    ]);
+    // One more than is shown tells whether the list is complete.
+    let request = request.param("limit", filter.limit.unwrap_or(limits::RECORDS_USUAL + 1));
+    let mut jobs: Vec<Value> = session.client.call(request.cast())?;
+    let is_cut = filter.limit.is_none() && jobs.len() > limits::RECORDS_USUAL;
+    jobs.truncate(jobs.len() - usize::from(is_cut));
+    session.localise(&shape::JOB, &mut jobs);
+    let exit = session.print(&render::list(session.output, &shape::JOB, &jobs));
+    if is_cut {
+        listing::warn_truncated(
+            session.output,
+            None,
+            "use --limit N for more, or `strowger job status` for totals",
+        );
+    }
+    exit
+}
