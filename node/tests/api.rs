@@ -8,6 +8,7 @@ mod cases;
 mod clients;
 mod copies;
 mod desk;
+mod jobs;
 mod lamps;
 mod markers;
 mod merging;

@@ -34,6 +34,8 @@ pub struct Spec {
     pub id: QueueId,
     /// Simultaneous attempts.
     pub concurrency: usize,
+    /// All jobs share one lane.
+    pub is_totally_ordered: bool,
     /// The limit for an attempt, counted from its last progress.
     pub timeout: Duration,
     /// The shortest time between two fetches that log entries trigger.
@@ -57,6 +59,7 @@ impl Spec {
         Self {
             id: QueueId::new(kind, target),
             concurrency: 1,
+            is_totally_ordered: false,
             timeout: crate::limits::ATTEMPT_TIMEOUT,
             debounce: crate::limits::DEBOUNCE,
             alarm_key: target.to_owned(),

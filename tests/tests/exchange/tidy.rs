@@ -19,7 +19,7 @@ const TIERS: &[&[&str]] = &[
     &["lookup", "recording", "speech", "statistics"],
     &["site", "telephony"],
     &["service", "tools", "rehearsal"],
-    &["delivery"],
+    &["delivery", "jobs"],
     &[
         "backup",
         "channels",

@@ -1,0 +1,211 @@
+//! The retry policy and the circuit breaker, without I/O. Times count from the start of the runner.
+//!
+//! A job pays for an unclassified error only once another job has succeeded since it first failed. An outage therefore
+//! spends no attempts, including those made before the breaker opened.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use strowger_platform::failure::redact;
+
+use crate::{Failure, Job, Outcome, Scope, Verdict, limits};
+
+/// A finished attempt.
+pub(crate) struct Report {
+    pub job: Job,
+    pub started: Duration,
+    pub is_claimed: bool,
+    pub result: Result<Outcome, Failure>,
+}
+
+#[derive(Default)]
+pub(crate) struct Policy {
+    outage: Outage,
+    /// When the latest successful attempt began.
+    last_success: Option<Duration>,
+    suspects: BTreeMap<String, Suspect>,
+}
+
+/// What has gone wrong since the provider last worked.
+#[derive(Default)]
+struct Outage {
+    /// When the breaker opened, and when the next probe is due.
+    open: Option<(Duration, Duration)>,
+    probes: u32,
+    streak: BTreeSet<String>,
+    failures: usize,
+    alarm: Option<String>,
+}
+
+/// A job with errors that may be the provider's.
+#[derive(Clone, Copy, Default)]
+struct Suspect {
+    since: Duration,
+    unproven: u32,
+    proven: u32,
+}
+
+impl Policy {
+    /// While the breaker is open: when the next probe is due.
+    pub fn probe_at(&self) -> Option<Duration> {
+        self.outage.open.map(|(_, due)| due)
+    }
+
+    /// The provider's redacted error, once it deserves an alarm.
+    pub fn alarm(&self) -> Option<&str> {
+        self.outage.alarm.as_deref()
+    }
+
+    pub fn raise_alarm(&mut self, error: &str) {
+        self.outage.alarm = Some(redact(error));
+    }
+
+    pub fn probe_now(&mut self) {
+        self.outage.open = self.outage.open.map(|(since, _)| (since, since));
+    }
+
+    pub fn close(&mut self) {
+        self.outage = Outage::default();
+    }
+
+    /// The provider has accepted a job or a part of it. Requests from before a pause do not end it.
+    pub fn on_success(&mut self, item: &str, started: Duration) {
+        self.suspects.remove(item);
+        self.last_success = self.last_success.max(Some(started));
+        if self.outage.open.is_none() || self.is_probe(started) {
+            self.close();
+        }
+    }
+
+    /// Opens the breaker, or keeps it open.
+    pub fn trip(&mut self, started: Duration, now: Duration, failure: &Failure) {
+        self.outage.probes += u32::from(self.is_probe(started));
+        let pause = requested_delay(failure).unwrap_or(limits::PROBE.delay(self.outage.probes));
+        let (since, due) = self.outage.open.unwrap_or((now, now));
+        self.outage.open = Some((since, due.max(now + pause)));
+        if self.outage.probes > 0 || pause >= limits::ALARM_PAUSE {
+            self.raise_alarm(&failure.message);
+        }
+    }
+
+    pub fn judge(&mut self, report: &Report, now: Duration, random: u32) -> Verdict {
+        let verdict = match &report.result {
+            Ok(Outcome::Delivered) => {
+                self.on_success(&report.job.item, report.started);
+                Verdict::Done
+            }
+            Ok(Outcome::Obsolete) => Verdict::Done,
+            Ok(Outcome::Postponed(after)) => Verdict::Retry {
+                after: *after,
+                error: String::new(),
+                is_spent: false,
+            },
+            Err(failure) if matches!(failure.scope, Scope::Permanent | Scope::Temporary) => {
+                if self.is_probe(report.started) {
+                    self.close();
+                }
+                let attempts = report.job.attempts;
+                if failure.scope == Scope::Permanent || attempts >= limits::ATTEMPTS - 1 {
+                    Verdict::Failed(failure.message.clone())
+                } else {
+                    retry(failure, limits::RETRY.jittered(attempts, random), true)
+                }
+            }
+            Err(failure) => self.judge_suspect(report, failure, now),
+        };
+        if !matches!(verdict, Verdict::Retry { .. }) {
+            self.suspects.remove(&report.job.item);
+        }
+        verdict
+    }
+
+    /// The job's error, if only another job of its lane can show whose fault it is.
+    pub fn unexplained_error(&self, report: &Report) -> Option<String> {
+        let (failure, suspect) = (
+            report.result.as_ref().err()?,
+            self.suspects.get(&report.job.item)?,
+        );
+        let is_unexplained = failure.scope == Scope::Unclassified && failure.retry_after.is_none();
+        // During an outage trials are rare, because a recovery just before one would fail a good job.
+        let is_due = suspect.unproven >= limits::OVERTAKE_AFTER
+            && (self.outage.open.is_none()
+                || suspect.unproven.is_multiple_of(limits::OVERTAKE_AFTER));
+        (is_unexplained && is_due && self.last_success < Some(suspect.since))
+            .then(|| failure.message.clone())
+    }
+
+    fn judge_suspect(&mut self, report: &Report, failure: &Failure, now: Duration) -> Verdict {
+        let (item, was_open) = (&report.job.item, self.outage.open.is_some());
+        let before = self.suspects.remove(item).unwrap_or(Suspect {
+            since: now,
+            ..Suspect::default()
+        });
+        let is_proven = !was_open && self.last_success >= Some(before.since);
+        let age = now.saturating_sub(before.since);
+        let is_providers = failure.scope == Scope::Provider;
+        if self.suspects.len() >= limits::WINDOW {
+            self.suspects.pop_last();
+        }
+        let suspect = Suspect {
+            unproven: before.unproven + u32::from(!is_proven && !is_providers),
+            proven: before.proven + u32::from(is_proven),
+            ..before
+        };
+        self.suspects.insert(item.clone(), suspect);
+        if !is_proven && !was_open {
+            self.outage.streak.insert(item.clone());
+            self.outage.failures += 1;
+            if self.outage.failures >= limits::STREAK {
+                self.raise_alarm(&failure.message);
+            }
+        }
+        if is_providers || was_open || self.outage.streak.len() >= limits::STREAK {
+            self.trip(report.started, now, failure);
+        }
+        if failure.scope == Scope::UnknownOutcome && report.is_claimed {
+            // Each such probe costs a job, so they become much rarer.
+            if let Some((_, due)) = &mut self.outage.open {
+                *due = (*due).max(now + limits::RETRY.delay(self.outage.probes));
+            }
+            Verdict::Unknown(failure.message.clone())
+        } else if is_proven && !is_providers && suspect.proven >= limits::POISON_FAILURES
+            || failure.scope == Scope::Unclassified
+                && self.outage.open.is_none()
+                && suspect.unproven >= limits::UNPROVEN_FAILURES
+        {
+            Verdict::Failed(failure.message.clone())
+        } else if is_proven {
+            retry(failure, limits::RETRY.delay(before.proven), !is_providers)
+        } else if self.outage.open.is_some() {
+            Verdict::Retry {
+                after: Duration::ZERO,
+                error: failure.message.clone(),
+                is_spent: false,
+            }
+        } else {
+            let slowed = (age / 10).min(limits::UNPROVEN_DELAY_MAX);
+            retry(
+                failure,
+                limits::PROBE.delay(before.unproven).max(slowed),
+                false,
+            )
+        }
+    }
+
+    fn is_probe(&self, started: Duration) -> bool {
+        self.outage.open.is_some_and(|(since, _)| started >= since)
+    }
+}
+
+/// `Retry-After: 0` would make a busy loop.
+fn requested_delay(failure: &Failure) -> Option<Duration> {
+    failure.retry_after.filter(|delay| !delay.is_zero())
+}
+
+fn retry(failure: &Failure, backoff: Duration, is_spent: bool) -> Verdict {
+    Verdict::Retry {
+        after: requested_delay(failure).unwrap_or(backoff),
+        error: failure.message.clone(),
+        is_spent,
+    }
+}
