@@ -20,8 +20,6 @@ pub(crate) trait Transport: Send + Sync + 'static {
     const PROTOCOL: &'static str;
     /// The receiver deduplicates, so a message with an unknown outcome is sent again.
     const DEDUPLICATES: bool = false;
-    /// How long another node waits for the result of an attempt.
-    const LEASE: Duration = limits::CLAIM_LEASE;
 
     /// Connects or paces before each claim, so that no message is claimed while the provider is down. Cancel-safe.
     fn ready(&self, _session: &Session) -> impl Future<Output = Result<(), Failure>> + Send {
@@ -118,7 +116,6 @@ impl<T: Transport> Queue for Outbox<T> {
         } else if is_probe_due {
             self.transport.probe(&self.session).await?;
             self.probe_in(limits::PROBE_INTERVAL);
-            batch.is_healthy = true;
         }
         let probe_in = self.probe_at.lock().duration_since(Instant::now());
         batch.again_in = Some(
@@ -168,8 +165,13 @@ impl<T: Transport> Outbox<T> {
             return Ok(None);
         };
         ready?;
-        let claim =
-            conversation::claim(&session.context, &session.id, 1, T::LEASE, T::DEDUPLICATES);
+        let claim = conversation::claim(
+            &session.context,
+            &session.id,
+            1,
+            limits::CLAIM_LEASE,
+            T::DEDUPLICATES,
+        );
         let Ok(mut claimed) = claim.await else {
             // The cluster's fault must not open the provider's breaker.
             tokio::time::sleep(limits::CLAIM_RETRY).await;

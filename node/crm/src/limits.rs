@@ -52,24 +52,11 @@ pub const CARD_MS: u64 = 5_000;
 /// How long after wrap-up a call is written, ms: the last words of a note may still be on their way.
 pub const OWED_AFTER_MS: u64 = 3_000;
 
-/// Calls that are read at once to be written.
-pub const OWED_PAGE: usize = 200;
-
-/// Calls in a row that are not taken, of parties that have not failed before; then the others are not tried before a
-/// pause.
-pub const OWED_FAILURES: u32 = 3;
-
-/// Parties whose calls wait because one of them is not taken. With more of them, those of all others wait as well.
-pub const OWED_PARTIES: usize = 1_000;
-
-/// Calls that are counted for an alarm; of more it says only that.
-pub const OWED_COUNTED: usize = 10_000;
-
 /// Bytes of the notes on a call that are written; the rest is cut, since old hosts take no long lines.
 pub const OWED_NOTE_BYTES: usize = 16_384;
 
-/// How often the leader looks for calls that nobody will ever take: their records are deleted.
-pub const OWED_SWEEP: Duration = Duration::from_secs(3_600);
+/// Simultaneous HTTP write-backs, each for a different customer. Few, because CRMs limit concurrent requests.
+pub const WRITE_BACK_CONCURRENCY: usize = 4;
 
 /// Time between two looks whether customers have to be sorted anew.
 pub const SORT_LOOK: Duration = Duration::from_secs(1);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use strowger_core::operations::job::JobState;
 use strowger_platform::alarms::Severity;
 use strowger_service::NodeContext;
 use strowger_service::view::operations::jobs::{PAUSED, alarm_code};
@@ -199,8 +200,11 @@ impl<Q: Queue> Runner<Q> {
         for job in batch.jobs {
             self.window.admit(job, Duration::ZERO);
         }
-        // With no work left, no probe could ever clear the alarm.
-        if self.window.len() == 0 && (!is_outbox || had_failed || batch.again_in.is_none()) {
+        // With no work in sight, no probe could clear the alarm.
+        let is_idle = batch
+            .again_in
+            .is_none_or(|delay| delay > limits::PROBE.delay(u32::MAX));
+        if self.window.len() == 0 && (!is_outbox || had_failed || is_idle) {
             self.policy.close();
         }
         batch.again_in
@@ -276,8 +280,13 @@ impl<Q: Queue> Runner<Q> {
             Step::Settled(job, due, unexplained) => {
                 let item = job.item.clone();
                 // An operator may have retried it while it was still held.
-                self.loaded
-                    .take_if(|index| *index > 0 && due.is_none() && job.attempts > 0);
+                if due.is_none()
+                    && job.attempts > 0
+                    && let Some(row) = self.spec.id.row(&*self.context.cluster.rows(), &item)
+                    && row.status.state == JobState::Pending
+                {
+                    self.loaded = None;
+                }
                 self.window.release(job, due);
                 if let Some(next) = unexplained.and_then(|error| self.window.overtake(&item, error))
                 {

@@ -12,3 +12,6 @@ pub const RESTORE_HOLD_RECHECK: Duration = Duration::from_secs(5);
 
 /// Age of an event, ms, from which on it is an alarm even if its receiver takes it now.
 pub const WEBHOOK_SLOW_MS: u64 = 3_600_000;
+
+/// The shortest time between two reads of the event log for an idle webhook.
+pub const WEBHOOK_DEBOUNCE: Duration = Duration::from_millis(10);

@@ -1,22 +1,26 @@
-//! Sends the events of the exchange to other programs: the `[[webhook]]`s of the site.
+//! Webhooks: a job queue over the event log.
 //!
-//! The leader sends them, to each address one after the other, and notes in the state how far it has
-//! come. If it dies, the next leader goes on from there: nothing is lost, and the few events sent since
-//! the last note come a second time, with the same ids.
+//! The replicated cursor stays before the oldest unsettled event. A new leader repeats what follows it, with the same ids.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use strowger_core::ids::{CallId, NodeId, TenantId, WebhookName};
 use strowger_core::operations::dead_letter::{DeadLetterChange, Delivery};
 use strowger_core::operations::event::{EventRow, event_key, event_position};
+use strowger_core::operations::job::{EXPIRED, QueueId};
 use strowger_core::operations::progress::{ClusterJob, JobCursor};
 use strowger_core::ports::Table;
 use strowger_core::site::WebhookSpec;
 use strowger_core::state::command::Command;
 use strowger_core::state::decode_row;
 use strowger_delivery::dead_letters;
-use strowger_delivery::http_post::{WebhookClient, WebhookMessage, WebhookResponse};
+use strowger_delivery::http_post::{WebhookClient, WebhookMessage};
+use strowger_jobs::{
+    Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
+};
 use strowger_platform::alarms::Severity;
 use strowger_platform::egress::signing_key;
 use strowger_platform::fault::code;
@@ -25,352 +29,261 @@ use strowger_platform::masking::Mask;
 use strowger_service::call::cdr_search;
 use strowger_service::security::access_scope::{AccessScope, EventScopeFilter, event_id};
 use strowger_service::{NodeContext, view};
-use tokio::time::{Instant, MissedTickBehavior, sleep, timeout};
-use tokio_util::task::AbortOnDropHandle;
+use tokio::time::Instant;
 
 use crate::limits;
 
-/// A webhook of the site in force.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// An event's log index, and its place within that entry.
+type Position = (u64, u32);
+
+/// Delivers events while this node leads.
+pub async fn run(context: Arc<NodeContext>) {
+    strowger_jobs::run_on_leader(context, hooks, WebhookQueue::new).await;
+}
+
+#[derive(Clone, PartialEq, Eq)]
 struct Hook {
     tenant: TenantId,
     name: WebhookName,
     spec: WebhookSpec,
-    /// `None` if no secret was committed for this address.
+    /// `None` if no secret was committed for this URL.
     secret: Option<String>,
 }
 
-/// Sends events to the webhooks of the site for ever, as long as this node leads.
-pub async fn run(context: Arc<NodeContext>) {
-    let mut turns: Vec<(Hook, AbortOnDropHandle<()>)> = Vec::new();
-    let mut every = tokio::time::interval(limits::WEBHOOK_LOOK);
-    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    loop {
-        if turns.is_empty() {
-            context
-                .until_configured(|site| !site.webhooks.is_empty())
-                .await;
-        }
-        every.tick().await;
-        let hooks = hooks(&context);
-        turns.retain(|(hook, turn)| hooks.contains(hook) && !turn.is_finished());
-        for hook in hooks {
-            if turns.iter().any(|(own, _)| *own == hook) {
-                continue;
-            }
-            let (node, own) = (Arc::clone(&context), hook.clone());
-            let start = move || {
-                let hook = own.clone();
-                Arc::clone(&node).run_job("webhooks", move |context| {
-                    Sender {
-                        context,
-                        hook: hook.clone(),
-                    }
-                    .run()
-                })
-            };
-            let sender = strowger_supervisor::run(format!("webhook:{}", hook.name), start);
-            let turn = AbortOnDropHandle::new(tokio::spawn(sender));
-            turns.push((hook, turn));
-        }
-    }
-}
-
-/// The webhooks to which this node sends. Only the leader has any, and only once it knows how far earlier
-/// leaders have come.
 fn hooks(context: &NodeContext) -> Vec<Hook> {
-    let cluster = &context.cluster;
-    if !cluster.is_caught_up_leader() || !cluster.lease_valid() {
+    let Ok(site) = context.site() else {
         return Vec::new();
-    }
-    let mut hooks = Vec::new();
-    for row in context.state.read().sites.values() {
-        let all = row.site.webhooks.iter();
-        hooks.extend(all.map(|(name, spec)| Hook {
-            tenant: row.site.tenant.clone(),
-            name: name.clone(),
-            spec: spec.clone(),
-            secret: None,
-        }));
-    }
-    let rows = cluster.rows();
-    for hook in &mut hooks {
-        let place = (&hook.name, hook.spec.url.as_str());
-        hook.secret = context.vault.webhook_secret(&*rows, &hook.tenant, place);
-    }
-    hooks
+    };
+    let hooks = site.webhooks.iter().map(|(name, spec)| Hook {
+        tenant: site.tenant.clone(),
+        name: name.clone(),
+        spec: spec.clone(),
+        secret: context.vault.webhook_secret(
+            &*context.cluster.rows(),
+            &site.tenant,
+            (name, spec.url.as_str()),
+        ),
+    });
+    hooks.collect()
 }
 
-/// How far a sender has come.
-struct Place {
-    /// The key of the last event that needs no more sending.
-    at: Vec<u8>,
-    /// The one of which the state knows that.
-    noted: Vec<u8>,
-    noted_at: Instant,
-    /// An event was sent since then.
-    has_sent: bool,
-}
-
-impl Place {
-    /// True if the state should know of it now. Events that were only passed over may well be passed over
-    /// again.
-    fn is_due(&self) -> bool {
-        let pause = match self.has_sent {
-            true => limits::WEBHOOK_NOTE,
-            false => limits::WEBHOOK_NOTE_IDLE,
-        };
-        self.at != self.noted && self.noted_at.elapsed() >= pause
-    }
-}
-
-/// Sends the events of one webhook.
-struct Sender {
-    context: Arc<NodeContext>,
-    hook: Hook,
-}
-
-impl Drop for Sender {
-    fn drop(&mut self) {
-        // If the fault is still there, the next leader finds it out.
-        let name = self.hook.name.as_str();
-        self.context.conditions.clear(code::WEBHOOK_DOWN, name);
-    }
-}
-
-impl Sender {
-    async fn run(self) {
-        let duty = ClusterJob::Webhook(self.hook.name.clone());
-        let key = (self.hook.tenant.clone(), duty);
-        let begin = {
-            let state = self.context.state.read();
-            let row = state.progress.get(&key);
-            row.map(|row| event_key(row.done, row.part).to_vec())
-        };
-        let post = match self.post() {
-            Ok(post) => Arc::new(post),
-            Err(why) => {
-                self.tell(&why);
-                // The next site, or its secret, ends this.
-                return std::future::pending().await;
-            }
-        };
-        let Some(begin) = begin else { return };
-        let mut place = Place {
-            at: begin.clone(),
-            noted: begin,
-            noted_at: Instant::now(),
-            has_sent: false,
-        };
-        let client = self.hook.spec.client.as_ref();
-        let mut watch =
-            client.map(|_| EventScopeFilter::new(AccessScope::Everything, String::new(), true));
-        let mut applied = self.context.cluster.applied();
-        let mut resent_at = Instant::now();
-        loop {
-            // Mark first, then read: nothing that is applied meanwhile is missed.
-            applied.mark_unchanged();
-            while self.portion(&post, &mut place, &mut watch).await {}
-            if resent_at.elapsed() >= limits::WEBHOOK_NOTE {
-                self.resend(&post, &mut place).await;
-                resent_at = Instant::now();
-            }
-            self.context
-                .conditions
-                .clear(code::WEBHOOK_DOWN, self.hook.name.as_str());
-            // The pause ends in any case, so that the state learns how far this has come.
-            if let Ok(Err(_)) = timeout(limits::WEBHOOK_NOTE, applied.changed()).await {
-                return;
-            }
-            if place.is_due() {
-                self.note(&mut place).await;
-            }
-        }
-    }
-
-    fn post(&self) -> Result<WebhookClient, String> {
-        let spec = &self.hook.spec;
-        let key = self.hook.secret.as_deref().and_then(signing_key);
+impl Hook {
+    fn client(&self, context: &NodeContext) -> Result<WebhookClient, String> {
+        let key = self.secret.as_deref().and_then(signing_key);
         let key = key.ok_or("secret missing; reapply the site file with its secret files")?;
-        let authorities = parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default())?;
-        let credential = self
-            .context
-            .credential(&self.hook.tenant, format!("webhook:{}", self.hook.name));
+        let authorities =
+            parse_ca_certificates(self.spec.authorities.as_deref().unwrap_or_default())?;
+        let credential = context.credential(&self.tenant, format!("webhook:{}", self.name));
         Ok(
-            WebhookClient::new(&spec.url, key, spec.inside, &authorities)
+            WebhookClient::new(&self.spec.url, key, self.spec.inside, &authorities)
                 .with_credential(credential),
         )
     }
+}
 
-    /// Sends the next events. True when there may be more.
-    async fn portion(
-        &self,
-        post: &Arc<WebhookClient>,
-        place: &mut Place,
-        watch: &mut Option<EventScopeFilter>,
-    ) -> bool {
-        if let (Some(watch), Some(client)) = (watch.as_mut(), &self.hook.spec.client) {
-            watch.set_scope(AccessScope::for_client(&self.context.state.read(), client));
-        }
-        let rows = self.context.cluster.rows();
-        let page = rows.scan(Table::Event, &[], Some(&place.at), limits::EVENTS_PER_READ);
-        let full = page.len() == limits::EVENTS_PER_READ;
-        for (key, value) in page {
-            let event = decode_row::<EventRow>(&value);
-            if let Some(event) = event.filter(|event| self.is_wanted(&key, event, watch.as_mut())) {
-                let event = match watch {
-                    Some(watch) => watch.without_foreign_author(&self.context.state.read(), event),
-                    None => event,
-                };
-                let is_slow = self.context.now() >= event.at.plus(limits::WEBHOOK_SLOW_MS);
-                self.deliver(post, &key, event, place).await;
-                if is_slow {
-                    self.tell("delivery is more than an hour behind");
-                }
-                place.has_sent = true;
-            }
-            place.at = key;
-            if place.is_due() {
-                self.note(place).await;
-            }
-        }
-        full
-    }
+struct WebhookQueue {
+    context: Arc<NodeContext>,
+    id: QueueId,
+    hook: Hook,
+    client: Result<Arc<WebhookClient>, Failure>,
+    feed: Mutex<Feed>,
+}
 
-    /// True if this webhook subscribes to the event, and its client may see it.
-    fn is_wanted(
-        &self,
-        key: &[u8],
-        event: &EventRow,
-        watch: Option<&mut EventScopeFilter>,
-    ) -> bool {
-        // The watch follows every event, subscribed or not.
-        let is_visible = watch.is_none_or(|watch| {
-            let call = ended_call(event).or_else(|| watch.call_needing_cdr(event));
-            match call
-                .and_then(|call| cdr_search::find_by_call(&*self.context.cluster.rows(), call))
-            {
-                Some((_, row)) => watch.sees_with_cdr(&row, event),
-                None => watch.sees(&self.context.state.read(), event_id(key), event),
-            }
-        });
-        is_visible && self.hook.spec.subscribes_to(&event.kind)
-    }
+struct Feed {
+    filter: EventScopeFilter,
+    read_to: Position,
+    /// Each unsettled event, with the position before it.
+    unsettled: BTreeMap<Position, Position>,
+    /// The last event of a subscribed type.
+    last_subscribed: Position,
+    committed_at: Instant,
+}
 
-    /// Sends the dead letters that an operator has queued.
-    async fn resend(&self, post: &Arc<WebhookClient>, place: &mut Place) {
-        loop {
-            let next = {
-                let state = self.context.state.read();
-                let mut queued = state
-                    .dead_letters
-                    .values()
-                    .filter(|row| row.is_resending && state.can_resend(row));
-                let receiver = ("webhook", self.hook.name.as_str());
-                let own = queued.find(|row| {
-                    row.tenant == self.hook.tenant && row.delivery.receiver() == receiver
-                });
-                own.map(|row| (row.id, row.delivery.clone()))
-            };
-            let Some((
-                id,
-                Delivery::Event {
-                    position, event, ..
-                },
-            )) = next
-            else {
-                return;
-            };
-            let key = event_key(position.0, position.1);
-            match self.deliver(post, &key, event, place).await {
-                Some(WebhookResponse::Taken) => {
-                    let command = Command::DeadLetters(DeadLetterChange::Remove(vec![id]));
-                    if self
-                        .context
-                        .commands
-                        .propose(&command, limits::COMMIT_DEADLINE)
-                        .await
-                        .is_err()
-                    {
-                        return;
-                    }
-                }
-                Some(WebhookResponse::Rejected(_)) => {}
-                None => return,
-            }
+impl Queue for WebhookQueue {
+    fn spec(&self) -> Spec {
+        let concurrency = self.hook.spec.concurrency.unwrap_or(1) as usize;
+        let alarm = format!("cannot deliver events to webhook {}", self.hook.name);
+        Spec {
+            concurrency,
+            is_totally_ordered: concurrency == 1,
+            debounce: limits::WEBHOOK_DEBOUNCE,
+            ..Spec::new(
+                JobKind::Webhook,
+                &self.id.target,
+                alarm,
+                "check the receiver; delivery is retried automatically",
+            )
         }
     }
 
-    fn message(&self, key: &[u8], event: EventRow) -> Option<WebhookMessage> {
-        let record = ended_call(&event)
-            .and_then(|call| cdr_search::find_by_call(&*self.context.cluster.rows(), call));
-        let (index, part) = event_position(key)?;
-        // A cluster that was founded from a backup counts its events anew.
-        let id = format!("{index}-{part}-{}", event.at.0);
-        let mut event = view::operations::event(key, event)?;
-        if let Some((key, row)) = record {
-            let record = serde_json::to_value(view::call::cdr(&key, &row)).ok()?;
-            event.fields.insert("record".to_owned(), record);
-        }
-        let site = self.context.state.read().site(&self.hook.tenant).cloned();
-        let mask = Mask::new(self.hook.spec.shows, site);
-        let body = mask.redact_json(serde_json::to_string(&event).ok()?);
-        Some(WebhookMessage { id, body })
-    }
-
-    /// Sends an event with exponential backoff, until it is accepted or on the dead-letter list.
-    async fn deliver(
-        &self,
-        post: &Arc<WebhookClient>,
-        key: &[u8],
-        event: EventRow,
-        place: &mut Place,
-    ) -> Option<WebhookResponse> {
-        let (at, message) = (event.at, self.message(key, event.clone())?);
-        let delivery = Delivery::Event {
-            webhook: self.hook.name.clone(),
-            client: self.hook.spec.client.clone(),
-            position: event_position(key)?,
-            event,
+    async fn fetch(&self, fetch: Fetch<'_>) -> Result<Batch, Failure> {
+        let Some(cursor) = self.cursor() else {
+            return Ok(Batch::default());
         };
-        let name = self.hook.name.as_str();
-        let mut pause = limits::WEBHOOK_REST;
-        loop {
-            let (post, own) = (Arc::clone(post), message.clone());
-            let sent = tokio::task::spawn_blocking(move || post.send(&own)).await;
-            let why = match sent.unwrap_or_else(|why| Err(why.to_string())) {
-                Ok(WebhookResponse::Taken) => return Some(WebhookResponse::Taken),
-                Ok(WebhookResponse::Rejected(reason)) => match dead_letters::add(
-                    &self.context,
-                    &self.hook.tenant,
-                    delivery.clone(),
-                    &reason,
-                )
-                .await
-                {
-                    Ok(()) => return Some(WebhookResponse::Rejected(reason)),
-                    Err(why) => why,
-                },
-                Err(why) => why,
+        let mut batch = self.read_events(cursor, fetch.limit);
+        let resent = self
+            .resent_letters()
+            .into_iter()
+            .filter(|job| !fetch.holds(&job.item));
+        batch
+            .jobs
+            .extend(resent.take(fetch.limit - batch.jobs.len()));
+        batch.again_in = batch.again_in.or(self.commit_cursor().await);
+        Ok(batch)
+    }
+
+    async fn run(&self, job: &Job, _: &Attempt) -> Result<Outcome, Failure> {
+        let (position, mut event) = self.event(job).ok_or_else(|| Failure::permanent(EXPIRED))?;
+        {
+            let mut feed = self.feed.lock();
+            self.renew_scope(&mut feed.filter);
+            // The state machine copies events without knowing which of them the client may see.
+            if !feed.unsettled.contains_key(&position)
+                && !self.is_visible(&mut feed.filter, position, &event)
+            {
+                return Ok(Outcome::Obsolete);
+            }
+            event = feed
+                .filter
+                .without_foreign_author(&self.context.state.read(), event);
+        }
+        let is_late = self.context.now().since(event.at) >= limits::WEBHOOK_SLOW_MS;
+        let message = self
+            .message(position, event)
+            .ok_or_else(|| Failure::permanent("cannot encode the event"))?;
+        let client = self.client.clone()?;
+        let sent = strowger_supervisor::blocking(move || client.send(&message)).await;
+        self.report_lag(
+            is_late && sent.is_ok() && self.feed.lock().unsettled.contains_key(&position),
+        );
+        sent.map(|()| Outcome::Delivered)
+    }
+
+    async fn settle(&self, job: &Job, verdict: &Verdict) -> bool {
+        let has_row = self
+            .id
+            .row(&*self.context.cluster.rows(), &job.item)
+            .is_some();
+        let is_stored = if let (Verdict::Failed(reason), false) = (verdict, has_row)
+            && let Some((position, event)) = self.event(job)
+        {
+            let delivery = Delivery::Event {
+                webhook: self.hook.name.clone(),
+                client: self.hook.spec.client.clone(),
+                position,
+                event,
             };
-            tracing::debug!(webhook = name, why, "retrying webhook delivery");
-            if self.context.now() >= at.plus(limits::WEBHOOK_LATE_MS) {
-                self.tell(&why);
-            }
-            if place.has_sent && place.at != place.noted {
-                // This may take long. If the node dies meanwhile, those before are not sent again.
-                self.note(place).await;
-            }
-            sleep(spread(pause)).await;
-            pause = pause.saturating_mul(2).min(limits::WEBHOOK_REST_MAX);
+            dead_letters::add(&self.context, &self.hook.tenant, delivery, reason).await
+        } else if let Some((id, _)) = self.resent_letter(job) {
+            commit(
+                &self.context,
+                &Command::DeadLetters(DeadLetterChange::Remove(vec![id])),
+            )
+            .await
+        } else {
+            true
+        };
+        if let Some(position) = job.event_position().filter(|_| is_stored) {
+            self.feed.lock().unsettled.remove(&position);
+            self.commit_cursor().await;
+        }
+        is_stored
+    }
+}
+
+impl WebhookQueue {
+    fn new(context: Arc<NodeContext>, hook: Hook) -> Self {
+        Self {
+            id: QueueId::new(JobKind::Webhook, hook.name.as_str()),
+            client: hook
+                .client(&context)
+                .map(Arc::new)
+                .map_err(Failure::provider),
+            feed: Mutex::new(Feed {
+                filter: EventScopeFilter::new(AccessScope::Everything, String::new(), true),
+                read_to: (0, 0),
+                unsettled: BTreeMap::new(),
+                last_subscribed: (0, 0),
+                committed_at: Instant::now(),
+            }),
+            context,
+            hook,
         }
     }
 
-    /// Notes for all nodes how far this has come. If that fails, it is noted later.
-    async fn note(&self, place: &mut Place) {
-        place.noted_at = Instant::now();
-        let Some((done, part)) = event_position(&place.at) else {
-            return;
+    fn cursor(&self) -> Option<Position> {
+        let key = (
+            self.hook.tenant.clone(),
+            ClusterJob::Webhook(self.hook.name.clone()),
+        );
+        self.context
+            .state
+            .read()
+            .progress
+            .get(&key)
+            .map(|row| (row.done, row.part))
+    }
+
+    fn read_events(&self, cursor: Position, limit: usize) -> Batch {
+        let (mut feed, limit) = (self.feed.lock(), limit.min(limits::EVENTS_PER_READ));
+        feed.read_to = feed.read_to.max(cursor);
+        let after = event_key(feed.read_to.0, feed.read_to.1);
+        let page = self
+            .context
+            .cluster
+            .rows()
+            .scan(Table::Event, &[], Some(&after), limit);
+        let mut batch = Batch {
+            jobs: Vec::new(),
+            again_in: (page.len() == limit).then_some(Duration::ZERO),
+        };
+        if !page.is_empty() {
+            self.renew_scope(&mut feed.filter);
+        }
+        for (position, value) in page
+            .iter()
+            .filter_map(|(key, value)| Some((event_position(key)?, value)))
+        {
+            let before = std::mem::replace(&mut feed.read_to, position);
+            let Some(event) = decode_row::<EventRow>(value) else {
+                continue;
+            };
+            // The filter follows every event, subscribed or not.
+            let is_visible = self.is_visible(&mut feed.filter, position, &event);
+            if self.hook.spec.subscribes_to(&event.kind) {
+                feed.last_subscribed = position;
+                if is_visible {
+                    feed.unsettled.insert(position, before);
+                    batch.jobs.push(Job::for_event(position, &event));
+                }
+            }
+        }
+        if feed.unsettled.is_empty() {
+            self.report_lag(false);
+        }
+        batch
+    }
+
+    /// Commits the cursor if that is due. Returns the delay after which to call again.
+    async fn commit_cursor(&self) -> Option<Duration> {
+        let cursor = self.cursor()?;
+        let (done, part) = {
+            let mut feed = self.feed.lock();
+            let settled = feed
+                .unsettled
+                .values()
+                .next()
+                .copied()
+                .unwrap_or(feed.read_to);
+            // Events of other types may just as well be skipped again.
+            let urgent =
+                (settled > cursor && feed.last_subscribed > cursor).then_some(limits::WEBHOOK_NOTE);
+            let elapsed = feed.committed_at.elapsed();
+            if settled <= cursor || elapsed < urgent.unwrap_or(limits::WEBHOOK_NOTE_IDLE) {
+                return urgent.map(|interval| interval.saturating_sub(elapsed));
+            }
+            feed.committed_at = Instant::now();
+            settled
         };
         let command = Command::Progress(JobCursor {
             tenant: self.hook.tenant.clone(),
@@ -379,31 +292,121 @@ impl Sender {
             part,
             node: NodeId(self.context.cluster.node()),
         });
-        let noting = self
-            .context
-            .commands
-            .propose(&command, limits::COMMIT_DEADLINE);
-        if noting.await.is_ok() {
-            place.noted.clone_from(&place.at);
-            place.has_sent = false;
+        commit(&self.context, &command).await;
+        Some(limits::WEBHOOK_NOTE)
+    }
+
+    fn renew_scope(&self, filter: &mut EventScopeFilter) {
+        if let Some(client) = &self.hook.spec.client {
+            filter.set_scope(AccessScope::for_client(&self.context.state.read(), client));
         }
     }
 
-    fn tell(&self, why: &str) {
-        let why = why.replace(char::is_control, " ");
-        let name = self.hook.name.as_str();
-        let what = format!("cannot deliver events to webhook {name}: {why}");
-        let next = "run `strowger explain` with this code; delivery is retried automatically";
-        let conditions = &self.context.conditions;
-        conditions.raise(code::WEBHOOK_DOWN, name, Severity::Warning, what, next);
+    fn is_visible(
+        &self,
+        filter: &mut EventScopeFilter,
+        (index, part): Position,
+        event: &EventRow,
+    ) -> bool {
+        if self.hook.spec.client.is_none() {
+            return true;
+        }
+        let call = ended_call(event).or_else(|| filter.call_needing_cdr(event));
+        match call.and_then(|call| cdr_search::find_by_call(&*self.context.cluster.rows(), call)) {
+            Some((_, row)) => filter.sees_with_cdr(&row, event),
+            None => filter.sees(
+                &self.context.state.read(),
+                event_id(&event_key(index, part)),
+                event,
+            ),
+        }
+    }
+
+    /// The dead letters of feature level 2 that an operator has queued.
+    fn resent_letters(&self) -> Vec<Job> {
+        let state = self.context.state.read();
+        let queued = state
+            .dead_letters
+            .values()
+            .filter(|row| row.is_resending && state.can_resend(row));
+        let own = queued.filter_map(|row| match &row.delivery {
+            Delivery::Event {
+                webhook,
+                position,
+                event,
+                ..
+            } if *webhook == self.hook.name => Some(Job::for_event(*position, event)),
+            Delivery::Event { .. } | Delivery::Call { .. } => None,
+        });
+        own.take(limits::EVENTS_PER_READ).collect()
+    }
+
+    fn resent_letter(&self, job: &Job) -> Option<(u64, EventRow)> {
+        let (state, wanted) = (self.context.state.read(), job.event_position()?);
+        state
+            .dead_letters
+            .values()
+            .find_map(|row| match &row.delivery {
+                Delivery::Event {
+                    webhook,
+                    position,
+                    event,
+                    ..
+                } if *position == wanted && *webhook == self.hook.name => {
+                    Some((row.id, event.clone()))
+                }
+                Delivery::Event { .. } | Delivery::Call { .. } => None,
+            })
+    }
+
+    /// A job's event, from the log or a copy.
+    fn event(&self, job: &Job) -> Option<(Position, EventRow)> {
+        let (rows, (index, part)) = (self.context.cluster.rows(), job.event_position()?);
+        let event = rows
+            .get(Table::Event, &event_key(index, part))
+            .and_then(|value| decode_row(&value))
+            .or_else(|| self.id.row(&*rows, &job.item)?.event)
+            .or_else(|| Some(self.resent_letter(job)?.1))?;
+        Some(((index, part), event))
+    }
+
+    fn message(&self, (index, part): Position, event: EventRow) -> Option<WebhookMessage> {
+        let record = ended_call(&event)
+            .and_then(|call| cdr_search::find_by_call(&*self.context.cluster.rows(), call));
+        // A restored cluster reuses positions.
+        let id = format!("{index}-{part}-{}", event.at.0);
+        let mut event = view::operations::event(&event_key(index, part), event)?;
+        if let Some((key, row)) = record {
+            let record = serde_json::to_value(view::call::cdr(&key, &row)).ok()?;
+            event.fields.insert("record".to_owned(), record);
+        }
+        let mask = Mask::new(self.hook.spec.shows, self.context.site().ok());
+        let body = mask.redact_json(serde_json::to_string(&event).ok()?);
+        Some(WebhookMessage { id, body })
+    }
+
+    fn report_lag(&self, is_late: bool) {
+        let (alarms, key) = (&self.context.conditions, format!("{} lag", self.hook.name));
+        if !is_late {
+            return alarms.clear(code::WEBHOOK_DOWN, &key);
+        }
+        let what = format!("webhook {} is more than an hour behind", self.hook.name);
+        alarms.raise(
+            code::WEBHOOK_DOWN,
+            key,
+            Severity::Warning,
+            what,
+            "raise its `concurrency`, or speed up the receiver",
+        );
+    }
+}
+
+impl Drop for WebhookQueue {
+    fn drop(&mut self) {
+        self.report_lag(false);
     }
 }
 
 fn ended_call(event: &EventRow) -> Option<CallId> {
     (event.kind == "call.ended").then(|| event.entity.parse().ok())?
-}
-
-/// A pause of about this length, so that receivers do not hear from all exchanges at once.
-fn spread(pause: Duration) -> Duration {
-    pause.mul_f64(0.75 + rand::random::<f64>() / 2.0)
 }

@@ -26,6 +26,9 @@ use crate::limits;
 /// The error text of a timeout.
 pub const LATE: &str = "timed out";
 
+/// One for each simultaneous request of a webhook.
+const IDLE_CONNECTIONS: usize = 128;
+
 /// A response whose body is still to be read.
 pub type Response = ureq::http::Response<ureq::Body>;
 
@@ -54,7 +57,8 @@ impl Client {
                 .http_status_as_error(false)
                 .proxy(None)
                 .max_redirects(0)
-                .max_idle_connections(1)
+                .max_idle_connections(IDLE_CONNECTIONS)
+                .max_idle_connections_per_host(IDLE_CONNECTIONS)
                 .user_agent(format!("Strowger/{}", crate::VERSION))
                 .tls_config(tls.clone())
         };

@@ -4,20 +4,8 @@ use std::time::Duration;
 /// Reports that a site may want; more are refused. The leader writes them one after the other.
 pub const REPORTS_MAX: usize = 100;
 
-/// How often a node looks whether it has to send events, and where.
-pub const WEBHOOK_LOOK: Duration = Duration::from_secs(2);
-
 /// How long a receiver may take to answer. After that the event is sent again.
 pub const WEBHOOK_ANSWER: Duration = Duration::from_secs(15);
-
-/// Pause before an event is sent again; it doubles with each failure.
-pub const WEBHOOK_REST: Duration = Duration::from_secs(1);
-
-/// Longest such pause.
-pub const WEBHOOK_REST_MAX: Duration = Duration::from_secs(120);
-
-/// Age of an event, ms, from which on it is an alarm that its receiver does not have it.
-pub const WEBHOOK_LATE_MS: u64 = 300_000;
 
 /// How often the state is told how far the sending of events has come: those since then are sent twice
 /// when the node dies.
@@ -64,9 +52,6 @@ pub const LOGS_KEPT: u32 = 4;
 
 /// Most old log files the node file may ask for.
 pub const LOGS_KEPT_MAX: u64 = 100;
-
-/// Longest time for sending one message.
-pub const MAIL_SENT: Duration = Duration::from_secs(180);
 
 /// Longest wait for one address of a mail server; then its next one is tried.
 pub const MAIL_REACHED: Duration = Duration::from_secs(20);

@@ -23,7 +23,7 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
     WebhookKey::text(
         "url",
         "\"https://shop.example/calls\"",
-        "URL that receives events as JSON, in order",
+        "URL that receives events as JSON",
         |_, hook, text| {
             check_url(&text)?;
             hook.url = text.value;
@@ -90,6 +90,13 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
         "external parties in events: `full`, `last 4` (last four digits) or `none` (no numbers or names)",
         |hook| &mut hook.shows,
     ).since(1),
+    WebhookKey::number(
+        "concurrency",
+        "32",
+        1..=128,
+        "requests at a time. Above 1, events are ordered per call, conversation or agent; otherwise all are in order",
+        |hook| &mut hook.concurrency,
+    ).since(3),
 ];
 
 pub(super) fn check_url(text: &Located<String>) -> Result<(), OperatorError> {

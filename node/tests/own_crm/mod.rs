@@ -13,13 +13,12 @@ use strowger_crm::connector::{screen_pop, write_back};
 use tokio::time::timeout;
 
 use super::copies::{Program, sql};
+use super::jobs::loop_until;
 use super::privacy::call_to;
 use super::{Bench, SITE, bench, free_port, text_at, upload};
 
 /// Longest wait for a commit.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// The time after which it is an alarm that a call waits, and a bit more.
-const LATE_MS: u64 = 301_000;
 const TRUNK: &str = "[[trunk]]\nname = \"out\"\ndestinations = [\"sip:127.0.0.50:5070\"]\n\
                      sources = [\"127.0.0.50/32\"]\nauth = \"ip\"\n";
 
@@ -117,6 +116,19 @@ impl Bench {
         bench
     }
 
+    /// Waits for the write-back alarm, and returns its text.
+    async fn write_back_alarm(&self) -> String {
+        loop_until(async || {
+            self.context
+                .conditions
+                .list()
+                .into_iter()
+                .find(|one| one.code == "SW0665")
+        })
+        .await
+        .what
+    }
+
     /// Waits until it is known which customer a call is with.
     async fn until_known(&self, call: CallId, customer: &str) {
         let mut applied = self.context.cluster.applied();
@@ -165,37 +177,31 @@ async fn a_card_is_fetched_and_calls_are_written_in_order() {
     assert_eq!(text_at(&lee, "/fetched_from"), "own");
     assert_eq!(text_at(&lee, "/interactions/1/call"), calls[0]);
 
-    let late = bench.context.state.read().meta.now.plus(LATE_MS);
-    let mut writer = write_back::writers(&bench.context)
-        .pop()
-        .expect("one system");
-    let rest = writer.run_once(late).await;
-    assert_eq!(crm.calls(), calls[..1], "the second one has to wait");
-    let alarm = || {
-        let mut all = bench.context.conditions.list().into_iter();
-        all.find(|one| one.code == "SW0665").map(|one| one.what)
-    };
-    let told = alarm().expect("it is late");
-    assert!(told.starts_with("2 calls are waiting"), "{told}");
+    tokio::spawn(write_back::run(Arc::clone(&bench.context)));
+    let told = bench.write_back_alarm().await;
+    assert!(told.ends_with("CRM own: HTTP 503"), "{told}");
+    assert!(
+        !crm.calls().contains(&calls[1]),
+        "the second one has to wait"
+    );
     let waiting = bench.get("/v1/unwritten").await;
     let number = text_at(&waiting, "/0/number");
     assert!(number.ends_with("13800138000"), "{waiting}");
     let waiting = ["/0/call", "/1/call"].map(|place| text_at(&waiting, place).to_owned());
     assert_eq!(waiting, calls[..]);
     *crm.status.lock().expect("nobody panicked") = 204;
-    tokio::time::sleep(rest).await;
-    writer.run_once(late).await;
-    let [first, second] = [&calls[0], &calls[1]].map(String::as_str);
-    assert_eq!(crm.calls(), [first, first, second]);
-    assert_eq!(alarm(), None);
-    // Another node has nothing left to write.
-    let mut next = write_back::writers(&bench.context)
-        .pop()
-        .expect("one system");
-    next.run_once(late).await;
-    assert_eq!(crm.calls().len(), 3);
+    bench.until_jobs("", 0).await;
+    assert!(crm.calls().ends_with(&calls));
+    assert!(
+        bench
+            .context
+            .conditions
+            .list()
+            .iter()
+            .all(|one| one.code != "SW0665")
+    );
     let got = crm.got.lock().expect("nobody panicked").pop();
-    let (id, call) = got.expect("there are three");
+    let (id, call) = got.expect("a request");
     assert_eq!(text_at(&call, "/id"), id);
     let places = ["/customer", "/number", "/queue", "/disposition"];
     let told = places.map(|place| text_at(&call, place));
@@ -236,22 +242,15 @@ async fn an_old_host_gets_calls_in_a_table_or_a_file() {
         bench.caller_leaves(call).await;
         calls.push(call);
     }
-    let late = bench.context.state.read().meta.now.plus(LATE_MS);
-    let mut writers = write_back::writers(&bench.context);
-    for writer in &mut writers {
-        writer.run_once(late).await;
-    }
-    let alarms = bench.context.conditions.list();
-    let told = alarms.iter().find(|one| one.code == "SW0665");
-    let told = told.map_or("", |one| one.what.as_str());
+    tokio::spawn(write_back::run(Arc::clone(&bench.context)));
+    let told = bench.write_back_alarm().await;
     assert!(told.ends_with("unable to open database file"), "{told}");
     sql(
         folder.path(),
         "CREATE TABLE calls (id TEXT PRIMARY KEY, number TEXT)",
     );
-    for mut writer in write_back::writers(&bench.context) {
-        writer.run_once(late).await;
-    }
+    bench.change_jobs("retry", json!({"kind": "crm"})).await;
+    bench.until_jobs("", 0).await;
     let row = format!("('{}', '+8613800138000')", calls[0]);
     assert_eq!(stored(folder.path()), row);
     let file = std::fs::read_to_string(folder.path().join("calls.csv")).expect("it is there");
@@ -285,9 +284,8 @@ async fn unique_violation_is_a_dead_letter_but_a_repeat_is_not() {
         folder.path(),
         &format!("INSERT INTO calls VALUES ('{}', NULL)", calls[0]),
     );
-    let late = bench.context.now().plus(LATE_MS);
-    let mut writer = write_back::writers(&bench.context).pop().expect("one CRM");
-    writer.run_once(late).await;
+    tokio::spawn(write_back::run(Arc::clone(&bench.context)));
+    bench.until_jobs("state=failed", 1).await;
     let listed = bench.get("/v1/dead-letters").await;
     assert_eq!(text_at(&listed, "/0/entity"), calls[2], "{listed}");
     assert_eq!(
@@ -308,7 +306,7 @@ async fn unique_violation_is_a_dead_letter_but_a_repeat_is_not() {
         (resend().await.1["count"].as_u64(), resend().await.0),
         (Some(1), 404)
     );
-    writer.run_once(late).await;
+    bench.until_jobs("", 0).await;
     assert!(stored(folder.path()).contains(&calls[2]));
     assert!(!bench.get("/v1/alarms").await.to_string().contains("SW0666"));
     bench.context.stop.cancel();

@@ -177,3 +177,37 @@ async fn rejected_event_is_listed_and_resent_with_its_id() {
     assert_eq!(bench.get("/v1/dead-letters").await, json!([]));
     bench.context.stop.cancel();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn delayed_call_holds_back_only_its_own_events() {
+    let (port, mut got) = receiver(&["409 Conflict\r\nRetry-After: 3600"]).await;
+    let hook = format!(
+        "[[webhook]]\nname = \"shop\"\nurl = \"http://127.0.0.1:{port}\"\ninside = true\n\
+         events = [\"call.arrived\", \"call.ended\"]\nsecret_file = \"shop.secret\"\nconcurrency = 4\n"
+    );
+    let bench = Bench::for_two(&hook, &[("shop.secret", SECRET.as_bytes())]).await;
+    tokio::spawn(webhooks::run(Arc::clone(&bench.context)));
+    let mut expect = async |call: String, kinds: &[&str]| {
+        for kind in kinds {
+            let event = next(&mut got).await.event;
+            assert_eq!(
+                (text_at(&event, "/entity"), text_at(&event, "/type")),
+                (call.as_str(), *kind)
+            );
+        }
+    };
+    let first = bench.call_to("4008").await;
+    bench.caller_leaves(first).await;
+    expect(first.to_string(), &["call.arrived"]).await;
+    let second = bench.call_to("4008").await;
+    bench.caller_leaves(second).await;
+    expect(second.to_string(), &["call.arrived", "call.ended"]).await;
+    bench.until_jobs("state=retrying", 1).await;
+    assert_eq!(
+        bench.change_jobs("retry", json!({"target": "shop"})).await,
+        1
+    );
+    expect(first.to_string(), &["call.arrived", "call.ended"]).await;
+    bench.until_jobs("", 0).await;
+    bench.context.stop.cancel();
+}

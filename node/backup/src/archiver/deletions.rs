@@ -19,10 +19,10 @@ use strowger_platform::failure::Backoff;
 use strowger_platform::fault::code;
 use strowger_platform::object_store::{self, LOCKED};
 use strowger_service::NodeContext;
+use strowger_service::operations::job_inventory::DELETIONS;
 
 use super::REMEDY;
 
-const TARGET: &str = "deletions";
 const ITEM_PREFIX: &str = "delete/";
 const LOCKED_ALARM: &str = "deletions locked";
 /// Between the attempts to delete a locked object.
@@ -54,7 +54,7 @@ impl Queue for Deletions {
             concurrency: CONCURRENCY,
             ..Spec::new(
                 JobKind::Archive,
-                TARGET,
+                DELETIONS,
                 "recording archive: cannot delete",
                 REMEDY,
             )
@@ -63,7 +63,7 @@ impl Queue for Deletions {
 
     async fn fetch(&self, fetch: Fetch<'_>) -> Result<Batch, Failure> {
         let (rows, now) = (self.context.cluster.rows(), Instant::now());
-        let id = QueueId::new(JobKind::Archive, TARGET);
+        let id = QueueId::new(JobKind::Archive, DELETIONS);
         let probe_index = self
             .context
             .state

@@ -7,7 +7,6 @@
 
 pub mod mapping;
 pub mod message;
-mod retries;
 pub mod screen_pop;
 mod target;
 pub mod write_back;

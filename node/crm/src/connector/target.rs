@@ -8,10 +8,12 @@ use rustls_pki_types::CertificateDer;
 use serde_json::{Value, json};
 use strowger_core::ids::CrmName;
 use strowger_core::site::{CallLogTarget, CrmSpec, LookupSpec};
-use strowger_delivery::http_post::{WebhookClient, WebhookMessage, WebhookResponse};
+use strowger_delivery::http_post::{WebhookClient, WebhookMessage};
+use strowger_jobs::{Failure, Scope};
 use strowger_lookup::line::{LineConnection, LineLookup, STRANGE, read_reply};
 use strowger_platform::egress::signing_key;
 use strowger_platform::http_client::{Credential, LATE, parse_ca_certificates};
+use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use crate::limits;
@@ -19,7 +21,7 @@ use crate::limits;
 /// Such a place.
 pub(super) enum WriteBackTarget {
     Http(Arc<WebhookClient>),
-    Line(Box<ProgramWriter>),
+    Line(Box<Mutex<ProgramWriter>>),
 }
 
 /// A program, with the connection to it while that stands.
@@ -56,70 +58,74 @@ impl WriteBackTarget {
             Some(CallLogTarget::Line(address)) => {
                 let asks = LookupSpec::default();
                 let host = LineLookup::new(address, &name.secret(), &asks, secret, &vouching)?;
-                Ok(Self::Line(Box::new(ProgramWriter {
+                Ok(Self::Line(Box::new(Mutex::new(ProgramWriter {
                     host,
                     name: name.clone(),
                     lines: None,
                     last: 0,
-                })))
+                }))))
             }
         }
     }
 
-    /// Writes a call, and waits until it is taken.
-    ///
-    /// # Errors
-    /// Why it is to be written again.
-    pub(super) async fn write(
-        &mut self,
-        message: WebhookMessage,
-    ) -> Result<WebhookResponse, String> {
+    /// The line protocol has one connection.
+    pub(super) fn concurrency(&self) -> usize {
+        match self {
+            Self::Http(_) => limits::WRITE_BACK_CONCURRENCY,
+            Self::Line(_) => 1,
+        }
+    }
+
+    /// Writes a call, and waits for the acknowledgement.
+    pub(super) async fn write(&self, message: WebhookMessage) -> Result<(), Failure> {
         match self {
             Self::Http(post) => {
                 let post = Arc::clone(post);
-                let sent = tokio::task::spawn_blocking(move || post.send(&message)).await;
-                sent.unwrap_or_else(|why| Err(why.to_string()))
+                strowger_supervisor::blocking(move || post.send(&message)).await
             }
             Self::Line(writer) => {
+                let mut writer = writer.lock().await;
                 let written = timeout(limits::WEBHOOK_ANSWER, writer.write(&message.body)).await;
-                written.unwrap_or_else(|_| Err(LATE.to_owned()))
+                written.unwrap_or_else(|_| Err(Failure::unknown_outcome(LATE)))
             }
         }
     }
 }
 
 impl ProgramWriter {
-    async fn write(&mut self, call: &str) -> Result<WebhookResponse, String> {
+    async fn write(&mut self, call: &str) -> Result<(), Failure> {
         let was_open = self.lines.is_some();
         match self.write_once(call).await {
             // The program may have been started anew since the last call.
-            Err(_) if was_open => self.write_once(call).await,
+            Err(failure) if was_open && failure.scope != Scope::Permanent => {
+                self.write_once(call).await
+            }
             written => written,
         }
     }
 
-    async fn write_once(&mut self, call: &str) -> Result<WebhookResponse, String> {
+    async fn write_once(&mut self, call: &str) -> Result<(), Failure> {
         // It stays only if the answer can be understood.
         let mut lines = match self.lines.take() {
             Some(lines) => lines,
-            None => self.host.connect().await?,
+            None => self.host.connect().await.map_err(Failure::provider)?,
         };
         self.last += 1;
         let (number, name) = (self.last, json!(self.name.as_str()));
         let line = format!("{{\"id\": {number}, \"write\": {name}, \"call\": {call}}}");
         let sent = lines.send(line).await;
-        sent.map_err(|why| why.to_string())?;
-        let said = read_reply(&mut lines).await?;
+        sent.map_err(|why| Failure::provider(why.to_string()))?;
+        let said = read_reply(&mut lines)
+            .await
+            .map_err(Failure::unclassified)?;
         let is_meant = said.get("id").and_then(Value::as_u64) == Some(number);
         let refused = said.get("refused").and_then(Value::as_str);
         let answer = match (said.get("written"), refused) {
-            (Some(Value::Bool(true)), _) if is_meant => WebhookResponse::Taken,
-            (_, Some(why)) if is_meant => {
-                WebhookResponse::Rejected(why.replace(char::is_control, " "))
-            }
-            _ => return Err(STRANGE.to_owned()),
+            (Some(Value::Bool(true)), _) if is_meant => Ok(()),
+            (_, Some(why)) if is_meant => Err(Failure::permanent(why)),
+            _ => return Err(Failure::unclassified(STRANGE)),
         };
         self.lines = Some(lines);
-        Ok(answer)
+        answer
     }
 }

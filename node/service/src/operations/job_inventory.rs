@@ -28,6 +28,9 @@ use crate::NodeContext;
 use crate::call::cdr_search;
 use crate::error::ApiError;
 
+/// The target of the archive's deletions.
+pub const DELETIONS: &str = "deletions";
+
 type Entries<'a> = Box<dyn Iterator<Item = JobEntry> + 'a>;
 
 /// An undelivered job.
@@ -156,6 +159,7 @@ impl<'a> Inventory<'a> {
             .for_each(|id| add(JobKind::Message, id.as_str()));
         add(JobKind::Voicemail, MAIL_TARGET);
         add(JobKind::Fax, MAIL_TARGET);
+        add(JobKind::Archive, DELETIONS);
         queues
     }
 
@@ -169,6 +173,7 @@ impl<'a> Inventory<'a> {
             JobKind::Voicemail | JobKind::Fax => Some(self.mail(queue)),
             JobKind::Report => self.report_periods(queue),
             JobKind::Transcription => Some(self.transcriptions(queue)),
+            JobKind::Archive if queue.target == DELETIONS => Some(self.deletions(queue)),
             JobKind::Archive => self.uploads(queue),
         };
         let untried = source
@@ -384,6 +389,16 @@ impl<'a> Inventory<'a> {
                     ))
                 }),
         ))
+    }
+
+    /// A tombstone has no date.
+    fn deletions(self, queue: &'a QueueId) -> Entries<'a> {
+        Box::new(
+            scan_all(self.rows, Table::Tombstone, Vec::new(), None).map(move |(name, _)| {
+                let item = format!("delete/{}", String::from_utf8_lossy(&name));
+                JobEntry::pending(queue, Job::new(&item, &item), self.context.now())
+            }),
+        )
     }
 
     fn messages(self, queue: &'a QueueId, is_open: bool) -> Entries<'a> {

@@ -123,8 +123,8 @@ impl State {
     fn outbox_alarm(&self, account: &AccountId) -> Option<&NodeAlarm> {
         let nodes = self.nodes.values().filter(|node| node.up);
         nodes.flat_map(|node| &node.conditions).find(|alarm| {
-            let (owner, protocol) = alarm.key.rsplit_once(' ').unwrap_or_default();
-            alarm.code == CONNECTOR_DOWN && owner == account.as_str() && protocol != "IMAP"
+            let protocol = alarm.key.strip_prefix(account.as_str()).unwrap_or_default();
+            alarm.code == CONNECTOR_DOWN && protocol.starts_with(' ') && protocol != " IMAP"
         })
     }
 
