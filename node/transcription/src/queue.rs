@@ -177,7 +177,7 @@ impl TranscriptionQueue {
             );
             self.context.conditions.raise(
                 code::TRANSCRIPTION,
-                &self.backlog_key(),
+                self.backlog_key(),
                 Severity::Warning,
                 what,
                 REMEDY,

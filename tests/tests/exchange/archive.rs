@@ -173,7 +173,14 @@ fn erasure_waits_for_object_lock_and_deletes_every_version() {
             .then_some(())
     });
     let is_pending = || cluster.command(&["customer", "erasures"]).1.contains(&name);
-    assert!(is_pending());
+    cluster.command(&["job", "discard", "--kind", "archive", "--state", "pending"]);
+    assert!(
+        is_pending()
+            && cluster
+                .command(&["job", "list", "--json"])
+                .1
+                .contains(&name)
+    );
 
     store.set_legal_hold(&name, "OFF");
     eventually(SOON, "the deletion", || {

@@ -20,6 +20,8 @@ use crate::voicemail::mailbox::VoicemailRow;
 pub const JOB_BATCH: usize = 200;
 /// The target of voicemail and fax e-mail.
 pub const MAIL_TARGET: &str = "mail";
+/// The target of deletions from the archive.
+pub const DELETIONS_TARGET: &str = "deletions";
 /// The error of a job that cannot be retried. Rules compare stored rows with this text.
 pub const EXPIRED: &str = "its content expired or was deleted before delivery";
 /// The error of a job whose target has left the site. Rules compare stored rows with this text.
@@ -195,6 +197,11 @@ impl Job {
     /// The number of that write-back.
     pub fn write_back_number(&self) -> Option<u64> {
         u64::from_str_radix(&self.item, 16).ok()
+    }
+
+    /// The deletion of an archive object.
+    pub fn for_deletion(name: &str) -> Self {
+        Self::new(format!("delete/{name}"), name)
     }
 
     /// The e-mail of a voicemail. Forwarding it to another box makes a new job.

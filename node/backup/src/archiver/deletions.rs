@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use strowger_core::operations::job::QueueId;
+use strowger_core::operations::job::{DELETIONS_TARGET, QueueId};
 use strowger_core::ports::Table;
 use strowger_core::state::command::Command;
 use strowger_jobs::{
@@ -19,11 +19,9 @@ use strowger_platform::failure::Backoff;
 use strowger_platform::fault::code;
 use strowger_platform::object_store::{self, LOCKED};
 use strowger_service::NodeContext;
-use strowger_service::operations::job_inventory::DELETIONS;
 
 use super::REMEDY;
 
-const ITEM_PREFIX: &str = "delete/";
 const LOCKED_ALARM: &str = "deletions locked";
 /// Between the attempts to delete a locked object.
 const LOCKED_BACKOFF: Backoff = Backoff::from_secs(2, 6 * 3_600);
@@ -54,7 +52,7 @@ impl Queue for Deletions {
             concurrency: CONCURRENCY,
             ..Spec::new(
                 JobKind::Archive,
-                DELETIONS,
+                DELETIONS_TARGET,
                 "recording archive: cannot delete",
                 REMEDY,
             )
@@ -63,7 +61,7 @@ impl Queue for Deletions {
 
     async fn fetch(&self, fetch: Fetch<'_>) -> Result<Batch, Failure> {
         let (rows, now) = (self.context.cluster.rows(), Instant::now());
-        let id = QueueId::new(JobKind::Archive, DELETIONS);
+        let id = QueueId::new(JobKind::Archive, DELETIONS_TARGET);
         let probe_index = self
             .context
             .state
@@ -86,18 +84,18 @@ impl Queue for Deletions {
         }
         sweep.cursor = page.get(PAGE - 1).map(|(key, _)| key.clone());
         let names = page.iter().filter_map(|(key, _)| str::from_utf8(key).ok());
-        let items = names
+        let jobs = names
             .filter(|name| sweep.locked.get(*name).is_none_or(|(_, due)| *due <= now))
-            .map(|name| format!("{ITEM_PREFIX}{name}"))
+            .map(Job::for_deletion)
             // The runner loads open rows itself, and a dead letter keeps its tombstone.
-            .filter(|item| !fetch.holds(item) && id.row(&*rows, item).is_none());
-        let mut batch = fetch.batch(items.map(|item| Job::new(&item, &item)));
+            .filter(|job| !fetch.holds(&job.item) && id.row(&*rows, &job.item).is_none());
+        let mut batch = fetch.batch(jobs);
         batch.again_in = (!is_idle).then_some(PAGE_INTERVAL);
         Ok(batch)
     }
 
     async fn run(&self, job: &Job, _: &Attempt) -> Result<Outcome, Failure> {
-        let name = job.item.trim_start_matches(ITEM_PREFIX);
+        let name = job.entity.as_str();
         if !self.has_tombstone(name) {
             return Ok(Outcome::Obsolete);
         }
@@ -126,7 +124,7 @@ impl Queue for Deletions {
     }
 
     async fn settle(&self, job: &Job, _: &Verdict) -> bool {
-        let name = job.item.trim_start_matches(ITEM_PREFIX);
+        let name = job.entity.as_str();
         if !self.has_tombstone(name) {
             self.sweep.lock().locked.remove(name);
         }

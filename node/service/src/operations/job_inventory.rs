@@ -10,7 +10,7 @@ use strowger_core::limits::DAY_MS;
 use strowger_core::operations::dead_letter::Delivery;
 use strowger_core::operations::event::{EventRow, event_key, event_position};
 use strowger_core::operations::job::{
-    Job, JobKind, JobRow, JobState, JobStatus, MAIL_TARGET, QueueId,
+    DELETIONS_TARGET, Job, JobKind, JobRow, JobState, JobStatus, MAIL_TARGET, QueueId,
 };
 use strowger_core::operations::progress::ClusterJob;
 use strowger_core::ports::{RowsRead, Table};
@@ -27,9 +27,6 @@ use strowger_core::transcript::queue_prefix;
 use crate::NodeContext;
 use crate::call::cdr_search;
 use crate::error::ApiError;
-
-/// The target of the archive's deletions.
-pub const DELETIONS: &str = "deletions";
 
 type Entries<'a> = Box<dyn Iterator<Item = JobEntry> + 'a>;
 
@@ -159,7 +156,7 @@ impl<'a> Inventory<'a> {
             .for_each(|id| add(JobKind::Message, id.as_str()));
         add(JobKind::Voicemail, MAIL_TARGET);
         add(JobKind::Fax, MAIL_TARGET);
-        add(JobKind::Archive, DELETIONS);
+        add(JobKind::Archive, DELETIONS_TARGET);
         queues
     }
 
@@ -173,7 +170,7 @@ impl<'a> Inventory<'a> {
             JobKind::Voicemail | JobKind::Fax => Some(self.mail(queue)),
             JobKind::Report => self.report_periods(queue),
             JobKind::Transcription => Some(self.transcriptions(queue)),
-            JobKind::Archive if queue.target == DELETIONS => Some(self.deletions(queue)),
+            JobKind::Archive if queue.target == DELETIONS_TARGET => Some(self.deletions(queue)),
             JobKind::Archive => self.uploads(queue),
         };
         let untried = source
@@ -393,10 +390,14 @@ impl<'a> Inventory<'a> {
 
     /// A tombstone has no date.
     fn deletions(self, queue: &'a QueueId) -> Entries<'a> {
+        let now = self.context.now();
         Box::new(
             scan_all(self.rows, Table::Tombstone, Vec::new(), None).map(move |(name, _)| {
-                let item = format!("delete/{}", String::from_utf8_lossy(&name));
-                JobEntry::pending(queue, Job::new(&item, &item), self.context.now())
+                JobEntry::pending(
+                    queue,
+                    Job::for_deletion(&String::from_utf8_lossy(&name)),
+                    now,
+                )
             }),
         )
     }

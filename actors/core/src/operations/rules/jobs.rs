@@ -4,7 +4,7 @@ use crate::conversation::{MessageId, MessageStatus, read};
 use crate::crm::keys;
 use crate::ids::InteractionId;
 use crate::operations::job::{
-    JOB_BATCH, Job, JobChange, JobKind, JobRow, JobState, JobStatus, QueueId,
+    DELETIONS_TARGET, JOB_BATCH, Job, JobChange, JobKind, JobRow, JobState, JobStatus, QueueId,
 };
 use crate::ports::{Rows, Table};
 use crate::state::State;
@@ -44,6 +44,9 @@ impl State {
                 self.resolve_message_job(rows, &job, is_retry).is_some()
             } else if is_retry {
                 self.retry_job(rows, queue, &job)
+            } else if queue.kind == JobKind::Archive && queue.target == DELETIONS_TARGET {
+                // The object would outlive its retention or erasure unnoticed.
+                false
             } else if queue
                 .row(&*rows, &job.item)
                 .is_some_and(|row| row.status.state == JobState::Running)
