@@ -3,7 +3,7 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{IpAddr, TcpListener, TcpStream};
-use std::sync::mpsc::{Receiver, channel};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
 use strowger_tests::cluster::Cluster;
@@ -34,8 +34,8 @@ fn shows(lamp: &mut Lamp, wanted: &str) {
     assert!(lamp.wait(0, SOON, says).is_some(), "{:?}", lamp.reports);
 }
 
-/// Takes one message as a mail server does. Returns its lines.
-fn take(stream: TcpStream) -> std::io::Result<Vec<String>> {
+/// Serves an SMTP session, and passes on the lines of each message.
+fn take(stream: TcpStream, inbox: &Sender<Vec<String>>) -> std::io::Result<()> {
     let mut writer = stream.try_clone()?;
     writer.write_all(b"220 ready\r\n")?;
     let (mut letter, mut is_letter) = (Vec::new(), false);
@@ -45,6 +45,10 @@ fn take(stream: TcpStream) -> std::io::Result<Vec<String>> {
             letter.push(line);
             continue;
         }
+        if is_letter {
+            // The test may be over.
+            let _ = inbox.send(std::mem::take(&mut letter));
+        }
         is_letter = line == "DATA";
         let answer = if is_letter { "354 go on" } else { "250 fine" };
         writer.write_all(format!("{answer}\r\n").as_bytes())?;
@@ -52,7 +56,7 @@ fn take(stream: TcpStream) -> std::io::Result<Vec<String>> {
             break;
         }
     }
-    Ok(letter)
+    Ok(())
 }
 
 /// A mail server, and the messages that it takes.
@@ -62,8 +66,8 @@ pub fn mail_server() -> (String, Receiver<Vec<String>>) {
     let (sender, letters) = channel();
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
-            // The test may be over.
-            let _ = take(stream).map(|letter| sender.send(letter));
+            let sender = sender.clone();
+            std::thread::spawn(move || take(stream, &sender));
         }
     });
     (format!("smtp://{address}"), letters)
