@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use strowger_api::Alarm;
 use strowger_delivery::email::{OutboundEmail, SmtpSender};
+use strowger_delivery::smtp::is_partial;
 use strowger_platform::alarms::Severity;
 use strowger_platform::config::MailConfig;
 use strowger_platform::failure::Backoff;
@@ -33,6 +34,7 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
         return;
     };
     let (mut reported, mut failures) = (Alarms::new(), 0);
+    let mut was_partial = false;
     loop {
         tokio::time::sleep(limits::ALARM_GONE).await;
         let key = |alarm: &Alarm| {
@@ -57,7 +59,9 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
                 subject: format!("[{name}, node {node}] {summary}"),
                 text,
             };
-            if let Err(why) = way.send(letter, Vec::new()).await {
+            let result = way.send(letter, Vec::new()).await;
+            was_partial = result.as_ref().is_err_and(is_partial);
+            if let Err(why) = result {
                 let what = format!("cannot send alarm notifications: {}", why.redacted());
                 let next = "check [mail] in the node file, and the mail server";
                 context.conditions.raise(
@@ -67,12 +71,16 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
                     what,
                     next,
                 );
-                tokio::time::sleep(BACKOFF.delay(failures)).await;
-                failures += 1;
-                continue;
+                if !was_partial {
+                    tokio::time::sleep(BACKOFF.delay(failures)).await;
+                    failures += 1;
+                    continue;
+                }
             }
         }
-        context.conditions.clear(code::MAIL_REFUSED, FAILURE);
+        if !was_partial {
+            context.conditions.clear(code::MAIL_REFUSED, FAILURE);
+        }
         (reported, failures) = (active, 0);
     }
 }

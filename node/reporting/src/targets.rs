@@ -13,6 +13,8 @@ use strowger_core::state::command::Command;
 use strowger_core::targets::TargetChange;
 use strowger_core::time::TimeMs;
 use strowger_delivery::email::{OutboundEmail, SmtpSender};
+use strowger_delivery::smtp::is_partial;
+use strowger_jobs::Failure;
 use strowger_platform::alarms::Severity;
 use strowger_platform::config::MailConfig;
 use strowger_platform::fault::code;
@@ -167,18 +169,17 @@ async fn notify(
         };
         let delivery = match way {
             _ if to.is_empty() => Ok(()),
-            Some(way) => way
-                .send(letter, Vec::new())
-                .await
-                .map_err(|failure| failure.redacted()),
-            None => Err("no mail server is configured".to_owned()),
+            Some(way) => way.send(letter, Vec::new()).await,
+            None => Err(Failure::provider("no mail server is configured")),
         };
-        if let Err(why) = delivery {
+        if let Err(why) = &delivery {
+            let why = why.redacted();
             result = Err(format!(
                 "cannot e-mail the owner about {}: {why}",
                 alarm.about
             ));
-        } else {
+        }
+        if delivery.as_ref().err().is_none_or(is_partial) {
             propose(context, site, &alarm.about, sent).await;
         }
     }

@@ -20,7 +20,7 @@ use strowger_platform::mail_server::{Encryption, Endpoint};
 use tokio::time::{Instant, timeout};
 
 use super::PARTIAL;
-use super::reply::{Phase, Refusal, assigned_id};
+use super::reply::{Refusal, Stage, assigned_id};
 use super::{Account, Secret};
 use crate::limits;
 
@@ -98,7 +98,7 @@ impl Connection {
         let reply = self.transfer(content).await?;
         self.has_delivered = true;
         if !rejected.is_empty() {
-            let what = format!("sent, except to {}", rejected.join(", "));
+            let what = format!("{PARTIAL} {}", rejected.join(", "));
             return Ok(Err(Failure::permanent(what)));
         }
         // Some servers echo an address, which looks like a Message-ID.

@@ -16,6 +16,9 @@ use self::connection::Connection;
 pub use self::connection::Server;
 use crate::limits;
 
+/// The start of the error for a message that only some recipients received.
+const PARTIAL: &str = "sent, except to";
+
 /// The secret of a login.
 pub enum Secret {
     /// For PLAIN or LOGIN.
@@ -128,6 +131,11 @@ impl Client {
         let timer = AbortOnDropHandle::new(tokio::spawn(closing));
         Idle { connection, timer }
     }
+}
+
+/// True if some recipients have the message, so that a retry would duplicate it.
+pub fn is_partial(failure: &Failure) -> bool {
+    failure.message.starts_with(PARTIAL)
 }
 
 async fn quit_at(deadline: Instant, idle: Weak<Mutex<Option<Idle>>>) {
