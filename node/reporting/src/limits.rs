@@ -4,7 +4,7 @@ use std::time::Duration;
 
 pub use strowger_platform::limits::*;
 
-/// Attempts to generate a report before it becomes a dead letter, since it delays the later periods.
+/// Attempts to generate a report before it becomes a dead letter, since each reads its whole period.
 pub const RENDER_ATTEMPTS: u32 = 5;
 
 /// The limit for generating and delivering a report, which may read a month of CDRs.

@@ -9,6 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use strowger_core::ids::{NodeId, ReportName, TenantId};
 use strowger_core::limits::DAY_MS;
+use strowger_core::operations::job::QueueId;
 use strowger_core::operations::progress::{ClusterJob, JobCursor};
 use strowger_core::site::{ReportEvery, ReportFormat, ReportOf};
 use strowger_core::state::State;
@@ -74,19 +75,27 @@ impl Queue for ReportQueue {
     }
 
     async fn fetch(&self, fetch: Fetch<'_>) -> Result<Batch, Failure> {
-        let now = self.context.confirmed_now();
-        let state = self.context.state.read();
-        let Some(due) =
-            next_period(&state, &self.tenant, &self.name).filter(|due| !is_held(&state, due))
-        else {
-            return Ok(Batch::default());
-        };
-        Ok(match due.to.plus(limits::REPORT_AFTER_MS).since(now) {
-            0 => fetch.batch([job_of(&due)]),
-            wait_ms => Batch {
-                jobs: Vec::new(),
-                again_in: Some(Duration::from_millis(wait_ms).min(limits::REPORT_RECHECK)),
-            },
+        let (now, rows) = (self.context.confirmed_now(), self.context.cluster.rows());
+        let id = QueueId::new(JobKind::Report, self.name.as_str());
+        let mut next = next_period(&self.context.state.read(), &self.tenant, &self.name);
+        let (mut jobs, mut again_in) = (Vec::new(), None);
+        while let Some(due) = next
+            .take()
+            .filter(|due| !is_held(&self.context.state.read(), due))
+        {
+            let (job, end) = (job_of(&due), due.to);
+            let wait = Duration::from_millis(end.plus(limits::REPORT_AFTER_MS).since(now));
+            if !wait.is_zero() {
+                again_in = Some(wait.min(limits::REPORT_RECHECK));
+                break;
+            }
+            // The cursor may pass a failing period once a job row remembers it.
+            next = id.row(&*rows, &job.item).and_then(|_| due.containing(end));
+            jobs.push(job);
+        }
+        Ok(Batch {
+            again_in,
+            ..fetch.batch(jobs)
         })
     }
 

@@ -236,7 +236,8 @@ impl State {
             {
                 has_expired = true;
                 self.delete_job(rows, queue, &row.status.job.item);
-                if row.is_detached && row.status.state.is_open() {
+                if (row.is_detached || self.is_overtaken_report(&row)) && row.status.state.is_open()
+                {
                     self.batch
                         .expired_jobs
                         .push((queue.clone(), row.status.job));

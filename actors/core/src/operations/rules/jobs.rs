@@ -201,7 +201,10 @@ impl State {
     pub(crate) fn close_restored_jobs(&mut self, rows: &mut dyn Rows) {
         for queue in self.job_queues.keys().cloned().collect::<Vec<_>>() {
             for row in queue.rows(&*rows, true).collect::<Vec<_>>() {
-                if row.is_detached || row.status.state == JobState::Running {
+                if row.is_detached
+                    || self.is_overtaken_report(&row)
+                    || row.status.state == JobState::Running
+                {
                     let status = JobStatus::new(
                         row.status.job,
                         JobState::Unknown,

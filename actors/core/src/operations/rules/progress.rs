@@ -3,7 +3,7 @@
 use crate::cluster::rules::nodes::RemovalMode;
 use crate::ids::{NodeId, TenantId};
 use crate::operations::event::Value;
-use crate::operations::job::{JobKind, QueueId};
+use crate::operations::job::{JobKind, JobRow, QueueId};
 use crate::operations::progress::{ClusterJob, JobCursor};
 use crate::ports::Rows;
 use crate::site::Site;
@@ -46,6 +46,17 @@ impl State {
             self.progress.insert(row);
         }
         Reply::Done
+    }
+
+    /// True for a report period that the cursor has passed, so that only its row remembers it.
+    pub(crate) fn is_overtaken_report(&self, row: &JobRow) -> bool {
+        let report = ClusterJob::Report(row.queue.target.as_str().into());
+        let end: u64 = row.status.job.item.parse().unwrap_or(u64::MAX);
+        row.queue.kind == JobKind::Report
+            && self
+                .progress
+                .values()
+                .any(|cursor| cursor.duty == report && cursor.done >= end)
     }
 
     /// A site is put in force. New duties begin now: no report covers the time before, and no event of
