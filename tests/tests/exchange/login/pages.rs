@@ -4,6 +4,7 @@ use std::process::Command;
 
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::Cluster;
+use strowger_tests::poll::eventually;
 
 use super::{PASSWORD, SOON, cli, stdout};
 
@@ -64,4 +65,26 @@ fn a_user_accepts_an_invitation_enables_totp_and_logs_in() {
     page.type_text(PASSWORD);
     submit(page, &[], "验证码");
     submit(page, &[("#code", &code("30 seconds"))], "已开启");
+}
+
+#[test]
+#[ignore = "make test-long PART=browser"]
+fn disabling_a_user_ends_the_session_and_the_softphone_registration() {
+    let program = browser::install().expect("Chromium");
+    let cluster = Cluster::single("customers.toml");
+    let page = &mut Browser::start(&program, (1_366, 768));
+    page.open(&cli(&cluster, "user add ann --role agent --agent a1"));
+    page.shows(SOON, "New password");
+    let passwords = [("#new-password", PASSWORD), ("#repeat-password", PASSWORD)];
+    submit(page, &passwords, "Signed out");
+    page.click("#phone-on");
+    let registrations = || cluster.any_api().list("/v1/registrations");
+    eventually(SOON, "the softphone registers", || {
+        registrations().filter(|rows| rows.len() == 1)
+    });
+
+    cli(&cluster, "user disable ann");
+    assert_eq!(registrations(), Some(Vec::new()));
+    page.shows(SOON, "Forgot your password?");
+    assert_eq!(registrations(), Some(Vec::new()));
 }
