@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::ids::{AttachmentId, InteractionId};
 use crate::limits;
@@ -168,41 +169,27 @@ impl MessageSender {
     }
 }
 
-/// The delivery status of a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Status")]
-pub enum MessageStatus {
-    /// Inbound, or an internal note.
-    Received,
-    /// Inbound and unreadable.
-    SetAside,
-    /// In the outbox.
-    Queued,
-    /// Claimed by a connector.
-    Sending,
-    /// Accepted by the provider.
-    Sent,
-    /// Confirmed by a receipt for every part.
-    Delivered,
-    /// Rejected or undeliverable.
-    Failed,
-    /// Possibly sent: the connector failed before it could commit the result.
-    Unknown,
-}
-
-impl MessageStatus {
-    /// Its name in the API.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Received => "received",
-            Self::SetAside => "set_aside",
-            Self::Queued => "queued",
-            Self::Sending => "sending",
-            Self::Sent => "sent",
-            Self::Delivered => "delivered",
-            Self::Failed => "failed",
-            Self::Unknown => "unknown",
-        }
+named_enum! {
+    /// The delivery status of a message.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(rename = "Status")]
+    pub enum MessageStatus {
+        /// Inbound, or an internal note.
+        Received = "received",
+        /// Inbound and unreadable.
+        SetAside = "set_aside",
+        /// In the outbox.
+        Queued = "queued",
+        /// Claimed by a connector.
+        Sending = "sending",
+        /// Accepted by the provider.
+        Sent = "sent",
+        /// Confirmed by a receipt for every part.
+        Delivered = "delivered",
+        /// Rejected or undeliverable.
+        Failed = "failed",
+        /// Possibly sent: the connector failed before it could commit the result.
+        Unknown = "unknown",
     }
 }
 

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::call::data::Variables;
 use crate::conversation::{MessageId, MessageStatus};
@@ -13,25 +14,16 @@ use crate::outbound::task::Task;
 use crate::site::ContentSpec;
 use crate::time::TimeMs;
 
-/// How far a respondent got.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum SurveyStatus {
-    /// Some questions were answered.
-    Partial,
-    /// The last question was answered within the quotas.
-    Complete,
-    /// Screened out by a full quota.
-    OverQuota,
-}
-
-impl SurveyStatus {
-    /// The name in the API.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Partial => "partial",
-            Self::Complete => "complete",
-            Self::OverQuota => "over_quota",
-        }
+named_enum! {
+    /// How far a respondent got.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum SurveyStatus {
+        /// Some questions were answered.
+        Partial = "partial",
+        /// The last question was answered within the quotas.
+        Complete = "complete",
+        /// Screened out by a full quota.
+        OverQuota = "over_quota",
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use super::{AgentSpec, ContentSpec, DialerSpec, OutcomeRule, RecordRule, Site};
 use crate::acd::skill::SkillRule;
@@ -52,7 +53,7 @@ pub enum Retry {
 }
 
 /// A campaign.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 pub struct CampaignSpec {
     /// Its name as people read it.
@@ -66,24 +67,30 @@ pub struct CampaignSpec {
     /// Further agents who may call. Without a queue and these, all agents may.
     pub agents: BTreeSet<AgentId>,
     /// The skills that an agent needs.
+    #[default(SkillRule::Anyone)]
     pub skills: SkillRule,
     /// The customers who are to be called; `None` = tasks come by hand, by import or from cases.
     pub when: Option<Formula>,
     /// The hours in which customers may be called.
+    #[default(HoursName::from(""))]
     pub hours: HoursName,
     /// The same for numbers that begin like this, with `+` and country code. The longest beginning counts.
     pub abroad: BTreeMap<String, HoursName>,
     /// How often a customer is called who does not answer.
+    #[default(3)]
     pub attempts: u32,
     /// Pause between two such calls, ms.
+    #[default(4 * 3_600_000)]
     pub pause_ms: u64,
     /// The next step by the outcome of a talk. One for a group of outcomes holds for all of them.
     pub retry: BTreeMap<String, Retry>,
     /// Calls that may be made on one day; `None` = without limit.
     pub calls_per_day: Option<u32>,
     /// Calls of all campaigns that one customer may get on a day.
+    #[default(2)]
     pub calls_per_customer: u32,
     /// The rule puts nobody on the list while so many tasks are open.
+    #[default(1_000)]
     pub open_max: u32,
     /// After so many ms, the rule may put the same customer on the list again; `None` = never.
     pub repeat_ms: Option<u64>,
@@ -102,8 +109,10 @@ pub struct CampaignSpec {
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub content: ContentSpec,
     /// Whether agents have to choose an outcome, if the site has some.
+    #[default(OutcomeRule::Forced)]
     pub outcome: OutcomeRule,
     /// After-call work, ms, of agents who have no time of their own.
+    #[default(30_000)]
     pub wrap_ms: u64,
     /// The consent on which the calls rely. Each task keeps it.
     pub consent: String,
@@ -114,41 +123,6 @@ pub struct CampaignSpec {
     /// Whether its calls are recorded; `None` = as for its queue or client.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
-}
-
-impl Default for CampaignSpec {
-    fn default() -> Self {
-        Self {
-            title: String::new(),
-            place: 0,
-            client: None,
-            queue: None,
-            agents: BTreeSet::new(),
-            skills: SkillRule::Anyone,
-            when: None,
-            hours: HoursName::from(""),
-            abroad: BTreeMap::new(),
-            attempts: 3,
-            pause_ms: 4 * 3_600_000,
-            retry: BTreeMap::new(),
-            calls_per_day: None,
-            calls_per_customer: 2,
-            open_max: 1_000,
-            repeat_ms: None,
-            trunk: None,
-            caller_id: None,
-            guide: None,
-            pace: DiallingMode::default(),
-            dialer: DialerSpec::default(),
-            content: ContentSpec::default(),
-            outcome: OutcomeRule::Forced,
-            wrap_ms: 30_000,
-            consent: String::new(),
-            from: None,
-            until: None,
-            record: None,
-        }
-    }
 }
 
 impl CampaignSpec {

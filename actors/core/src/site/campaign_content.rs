@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use crate::conversation::Medium;
 use crate::ids::{AccountId, FlowName};
@@ -36,7 +37,7 @@ pub struct VariantSpec {
 }
 
 /// The content keys of a campaign.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 pub struct ContentSpec {
     /// The flow or text of an agentless campaign.
@@ -44,12 +45,15 @@ pub struct ContentSpec {
     /// The sending SMS or e-mail account.
     pub account: Option<AccountId>,
     /// The opt-out notice that ends each message.
+    #[default("Reply STOP to opt out.")]
     pub footer: String,
     /// The cost of a message, in millionths of the tenant's currency.
     pub message_cost: Option<u64>,
     /// Concurrent agentless calls.
+    #[default(10)]
     pub lines: u32,
     /// Agentless calls or messages started per minute.
+    #[default(60)]
     pub per_minute: u32,
     /// Variables from the call list or the customer.
     pub fields: Vec<String>,
@@ -71,29 +75,6 @@ pub struct ContentSpec {
     pub variants: Vec<VariantSpec>,
     /// Outcomes, outcome groups and `question=answer` cells that count as a conversion.
     pub conversion: Vec<String>,
-}
-
-impl Default for ContentSpec {
-    fn default() -> Self {
-        Self {
-            creative: Creative::default(),
-            account: None,
-            footer: "Reply STOP to opt out.".to_owned(),
-            message_cost: None,
-            lines: 10,
-            per_minute: 60,
-            fields: Vec::new(),
-            remind_ms: None,
-            questions: Vec::new(),
-            quota: None,
-            quotas: BTreeMap::new(),
-            quota_flow: None,
-            amd: false,
-            amd_flow: None,
-            variants: Vec::new(),
-            conversion: Vec::new(),
-        }
-    }
 }
 
 impl ContentSpec {

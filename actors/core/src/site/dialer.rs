@@ -1,6 +1,7 @@
 //! A campaign's dialer settings: preview, predictive pacing, blending and local calling hours.
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use crate::ids::BlobId;
 
@@ -8,14 +9,16 @@ use crate::ids::BlobId;
 const HYSTERESIS: u64 = 10;
 
 /// The dialer settings of a campaign. Any but the defaults need feature level 2.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 pub struct DialerSpec {
     /// The highest share of answered calls that may be abandoned; below 100.
+    #[default(3)]
     pub abandon_max_percent: u32,
     /// Played on an abandoned call; `None` = the system prompt.
     pub abandon_message: Option<BlobId>,
     /// The ring timeout of a call without an agent, ms.
+    #[default(25_000)]
     pub ring_ms: u64,
     /// Every requested call starts with a preview of at most this length, ms.
     pub preview_ms: Option<u64>,
@@ -25,20 +28,6 @@ pub struct DialerSpec {
     pub blend_below_percent: Option<u64>,
     /// They return at this one.
     pub blend_resume_percent: Option<u64>,
-}
-
-impl Default for DialerSpec {
-    fn default() -> Self {
-        Self {
-            abandon_max_percent: 3,
-            abandon_message: None,
-            ring_ms: 25_000,
-            preview_ms: None,
-            local_hours: false,
-            blend_below_percent: None,
-            blend_resume_percent: None,
-        }
-    }
 }
 
 impl DialerSpec {

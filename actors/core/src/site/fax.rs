@@ -1,12 +1,13 @@
 //! Fax lines.
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use super::{Script, Site, Target};
 use crate::ids::QueueName;
 
 /// A `[[fax]]` section.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct FaxSpec {
     /// The queue that gets received faxes. It also decides the client and the access scope.
     pub queue: Option<QueueName>,
@@ -17,28 +18,17 @@ pub struct FaxSpec {
     /// The header line of sent pages; empty for none.
     pub header: String,
     /// Whether T.38 is offered and accepted.
+    #[default(true)]
     pub t38: bool,
     /// Concurrent calls in each direction.
+    #[default(4)]
     pub channels: u32,
     /// Calls per outbound fax.
+    #[default(3)]
     pub attempts: u32,
     /// The pause between them.
+    #[default(300_000)]
     pub retry_ms: u64,
-}
-
-impl Default for FaxSpec {
-    fn default() -> Self {
-        Self {
-            queue: None,
-            email: Vec::new(),
-            caller_id: None,
-            header: String::new(),
-            t38: true,
-            channels: 4,
-            attempts: 3,
-            retry_ms: 300_000,
-        }
-    }
 }
 
 impl Site {

@@ -3,7 +3,11 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 use strowger_types::named_enum;
+
+/// The default opt-out keywords.
+const STOP_WORDS: &str = "STOP STOPALL UNSUBSCRIBE CANCEL END QUIT OPTOUT REVOKE TD 退订";
 
 named_enum! {
     /// How the carrier is reached.
@@ -48,7 +52,7 @@ named_enum! {
 }
 
 /// The carrier settings of an SMS account. The URL and password are the account's endpoint and secret.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct SmsSpec {
     /// The protocol.
     pub protocol: SmsProtocol,
@@ -63,10 +67,12 @@ pub struct SmsSpec {
     /// The form of ids in SMPP receipts.
     pub receipt_ids: ReceiptIds,
     /// The rate limit, in parts.
+    #[default(10)]
     pub per_second: u32,
     /// The allowed E.164 prefixes of recipients; empty = all.
     pub destinations: Vec<String>,
     /// Opt-out keywords.
+    #[default(STOP_WORDS.split(' ').map(str::to_owned).collect())]
     pub stop_words: Vec<String>,
     /// The base URL of the gateway's callbacks; `None` = the site's public name.
     pub callback_url: Option<String>,
@@ -78,28 +84,6 @@ pub struct SmsSpec {
     pub authorities: Option<String>,
     /// The gateway may have a private address, and use plain HTTP.
     pub inside: bool,
-}
-
-impl Default for SmsSpec {
-    fn default() -> Self {
-        let stop_words = "STOP STOPALL UNSUBSCRIBE CANCEL END QUIT OPTOUT REVOKE TD 退订";
-        Self {
-            protocol: SmsProtocol::default(),
-            from: String::new(),
-            user: String::new(),
-            system_type: String::new(),
-            alphabet: SmsAlphabet::default(),
-            receipt_ids: ReceiptIds::default(),
-            per_second: 10,
-            destinations: Vec::new(),
-            stop_words: stop_words.split(' ').map(str::to_owned).collect(),
-            callback_url: None,
-            request: String::new(),
-            fields: BTreeMap::new(),
-            authorities: None,
-            inside: false,
-        }
-    }
 }
 
 impl SmsSpec {

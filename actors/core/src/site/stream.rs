@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use super::{ContentSpec, FlowStep, IvrTarget, Script, Site, Target};
 use crate::call::CallRow;
 use crate::ids::QueueName;
 
 /// A `[[bot]]` or a `[[stream]]`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct StreamSpec {
     /// A `ws` or `wss` URL.
     pub url: String,
@@ -18,33 +19,21 @@ pub struct StreamSpec {
     /// Fixed custom parameters.
     pub parameters: BTreeMap<String, String>,
     /// The timeout of the handshake. Writes and pings get a multiple of it.
+    #[default(5_000)]
     pub timeout_ms: u64,
     /// Bots: the variables that it may set.
     pub fields: BTreeSet<String>,
     /// Bots: the timeout of its first audio; 0 = none.
+    #[default(10_000)]
     pub first_audio_ms: u64,
     /// Bots: its longest silence.
+    #[default(60_000)]
     pub idle_ms: u64,
     /// Bots: the longest session.
+    #[default(1_800_000)]
     pub max_ms: u64,
     /// Listen-only streams: the queues whose recorded calls it gets; empty = all recorded calls.
     pub queues: BTreeSet<QueueName>,
-}
-
-impl Default for StreamSpec {
-    fn default() -> Self {
-        Self {
-            url: String::new(),
-            authorities: None,
-            parameters: BTreeMap::new(),
-            timeout_ms: 5_000,
-            fields: BTreeSet::new(),
-            first_audio_ms: 10_000,
-            idle_ms: 60_000,
-            max_ms: 1_800_000,
-            queues: BTreeSet::new(),
-        }
-    }
 }
 
 /// A flow step that connects the caller to a voice bot.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use crate::ids::{BlobId, LookUpName, QueueName};
 use crate::recording::RecordingRow;
@@ -10,11 +11,12 @@ use crate::site::Site;
 use crate::transcript::Speaker;
 
 /// An OpenAI-compatible transcription endpoint.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct TranscriptionSpec {
     /// The full request URL.
     pub url: String,
     /// The `model` of each request.
+    #[default("whisper-1")]
     pub model: String,
     /// An ISO 639-1 code; `None` leaves it to the engine.
     pub language: Option<String>,
@@ -23,8 +25,11 @@ pub struct TranscriptionSpec {
     /// The queues it serves; empty for all calls that no other endpoint serves.
     pub queues: BTreeSet<QueueName>,
     /// Runs of at least this many digits are masked before storage; 0 = none.
+    // The shortest payment card number.
+    #[default(12)]
     pub mask_digits: u32,
     /// Recordings transcribed at once.
+    #[default(1)]
     pub concurrency: u32,
     /// It has a bearer token.
     pub has_secret: bool,
@@ -32,24 +37,6 @@ pub struct TranscriptionSpec {
     pub inside: bool,
     /// CA certificates (PEM).
     pub authorities: Option<String>,
-}
-
-impl Default for TranscriptionSpec {
-    fn default() -> Self {
-        Self {
-            url: String::new(),
-            model: "whisper-1".to_owned(),
-            language: None,
-            prompt: None,
-            queues: BTreeSet::new(),
-            // The shortest payment card number.
-            mask_digits: 12,
-            concurrency: 1,
-            has_secret: false,
-            inside: false,
-            authorities: None,
-        }
-    }
 }
 
 impl TranscriptionSpec {
@@ -73,27 +60,18 @@ pub struct KeywordSpec {
 }
 
 /// The script of a training call.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct ScenarioSpec {
     /// What the scripted caller says, in order.
     pub turns: Vec<BlobId>,
     /// The silence that ends a reply.
+    #[default(2_000)]
     pub silence_ms: u64,
     /// The maximum length of a reply.
+    #[default(120_000)]
     pub reply_ms: u64,
     /// The review's scorecard.
     pub scorecard: Option<String>,
-}
-
-impl Default for ScenarioSpec {
-    fn default() -> Self {
-        Self {
-            turns: Vec::new(),
-            silence_ms: 2_000,
-            reply_ms: 120_000,
-            scorecard: None,
-        }
-    }
 }
 
 impl Site {

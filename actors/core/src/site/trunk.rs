@@ -1,6 +1,8 @@
 //! Trunks and routes of a site: where calls outside go, and how both sides know each other.
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
+use strowger_types::named_enum;
 
 use super::{EncryptionPolicy, LimitSpec};
 use crate::codec::Codec;
@@ -48,29 +50,17 @@ impl Default for CallerId {
     }
 }
 
-/// How a trunk's far end and we know each other.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TrunkAuth {
-    /// By the addresses of both sides.
-    #[default]
-    Ip,
-    /// By our registration: without it no call arrives, and calls out take the trunk last.
-    Register,
-    /// In both ways; either suffices.
-    Both,
-}
-
-impl TrunkAuth {
-    /// All, in the order documents list them.
-    pub const ALL: [Self; 3] = [Self::Ip, Self::Register, Self::Both];
-
-    /// The word in the site file.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Ip => "ip",
-            Self::Register => "register",
-            Self::Both => "both",
-        }
+named_enum! {
+    /// How a trunk's far end and we know each other.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum TrunkAuth {
+        /// By the addresses of both sides.
+        #[default]
+        Ip = "ip",
+        /// By our registration: without it no call arrives, and calls out take the trunk last.
+        Register = "register",
+        /// In both ways; either suffices.
+        Both = "both",
     }
 }
 
@@ -109,58 +99,35 @@ impl DialFormat {
     }
 }
 
-/// How key presses travel over a trunk, in both directions.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "KeysAs")]
-pub enum TrunkDtmfMode {
-    /// As telephone events beside the audio (RFC 4733).
-    #[default]
-    Events,
-    /// As INFO requests.
-    Info,
-    /// As tones within the audio (ITU-T Q.23).
-    Sound,
-}
-
-impl TrunkDtmfMode {
-    /// All, in the order documents list them.
-    pub const ALL: [Self; 3] = [Self::Events, Self::Info, Self::Sound];
-
-    /// The word in the site file.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Events => "events",
-            Self::Info => "info",
-            Self::Sound => "sound",
-        }
+named_enum! {
+    /// How key presses travel over a trunk, in both directions.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(rename = "KeysAs")]
+    pub enum TrunkDtmfMode {
+        /// As telephone events beside the audio (RFC 4733).
+        #[default]
+        Events = "events",
+        /// As INFO requests.
+        Info = "info",
+        /// As tones within the audio (ITU-T Q.23).
+        Sound = "sound",
     }
 }
 
-/// The user in the From header of calls that go out over a trunk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "FromAs")]
-pub enum FromUserMode {
-    /// The caller's number.
-    Caller,
-    /// Our account there. The caller's number stands beside it (RFC 3325).
-    Account,
-}
-
-impl FromUserMode {
-    /// All, in the order documents list them.
-    pub const ALL: [Self; 2] = [Self::Caller, Self::Account];
-
-    /// The word in the site file.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Caller => "caller",
-            Self::Account => "account",
-        }
+named_enum! {
+    /// The user in the From header of calls that go out over a trunk.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(rename = "FromAs")]
+    pub enum FromUserMode {
+        /// The caller's number.
+        Caller = "caller",
+        /// Our account there. The caller's number stands beside it (RFC 3325).
+        Account = "account",
     }
 }
 
 /// Our account at a trunk's carrier. Its password is kept among the secrets.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct Account {
     /// The account's number or name: we register it.
     pub user: String,
@@ -170,6 +137,7 @@ pub struct Account {
     /// names in its first challenge.
     pub realm: Option<String>,
     /// Lifetime asked for when registering, s.
+    #[default(300)]
     pub expires_s: u32,
     /// The name that answers challenges, if it is not `user`.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -183,26 +151,16 @@ impl Account {
     }
 }
 
-impl Default for Account {
-    fn default() -> Self {
-        Self {
-            user: String::new(),
-            registrar: None,
-            realm: None,
-            expires_s: 300,
-            login: None,
-        }
-    }
-}
-
 /// A trunk to another exchange.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct TrunkSpec {
     /// SIP URIs (without user) calls are sent to, in order.
     pub destinations: Vec<WeightedEntry<String>>,
     /// Source networks calls are accepted from, in CIDR notation.
     pub sources: Vec<ipnet::IpNet>,
     /// Channels, counted over the whole cluster and both directions.
+    // Those of an E1.
+    #[default(30)]
     pub channels: u32,
     /// Calls that may begin within any second, in both directions; 0 = no limit.
     pub cps: u32,
@@ -210,6 +168,7 @@ pub struct TrunkSpec {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub cps_out: u32,
     /// How long a destination may say nothing at all before the next one is tried, ms.
+    #[default(3_000)]
     pub failover_ms: u64,
     /// Number shown as the caller's.
     pub caller_id: CallerId,
@@ -217,6 +176,8 @@ pub struct TrunkSpec {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub forwards_original_caller: bool,
     /// Interval of OPTIONS checks, s; 0 = none.
+    // With two silences in a row, a dead trunk is noticed within 15 s.
+    #[default(10)]
     pub qualify_s: u32,
     /// How the far end and we know each other.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -282,37 +243,6 @@ impl TrunkSpec {
     /// The registrar at which we register.
     pub fn registrar(&self) -> Option<&str> {
         self.account.as_ref()?.registrar.as_deref()
-    }
-}
-
-impl Default for TrunkSpec {
-    fn default() -> Self {
-        Self {
-            destinations: Vec::new(),
-            sources: Vec::new(),
-            // Those of an E1.
-            channels: 30,
-            cps: 0,
-            cps_out: 0,
-            failover_ms: 3_000,
-            caller_id: CallerId::default(),
-            forwards_original_caller: false,
-            // With two silences in a row, a dead trunk is noticed within 15 s.
-            qualify_s: 10,
-            auth: TrunkAuth::default(),
-            account: None,
-            outbound_proxy: None,
-            dial_as: DialFormat::default(),
-            may_dial_out: false,
-            codecs: Vec::new(),
-            keys: TrunkDtmfMode::default(),
-            dial_prefix: String::new(),
-            secure: EncryptionPolicy::default(),
-            authorities: None,
-            shows_certificate: false,
-            limits: LimitSpec::default(),
-            from: None,
-        }
     }
 }
 

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::call::Cause;
 use crate::ids::{TenantId, TrunkName};
@@ -82,28 +83,18 @@ pub struct TrunkRegistration {
     pub server: Option<SocketAddr>,
 }
 
-/// Whether calls can use a trunk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TrunkState {
-    /// We are registering for the first time.
-    Registering,
-    /// They can.
-    Up,
-    /// They cannot: no destination answers, or the registration has failed.
-    Down,
-    /// Nobody has asked yet.
-    Unknown,
-}
-
-impl TrunkState {
-    /// The word in the interface.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Registering => "registering",
-            Self::Up => "up",
-            Self::Down => "down",
-            Self::Unknown => "unknown",
-        }
+named_enum! {
+    /// Whether calls can use a trunk.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum TrunkState {
+        /// We are registering for the first time.
+        Registering = "registering",
+        /// They can.
+        Up = "up",
+        /// They cannot: no destination answers, or the registration has failed.
+        Down = "down",
+        /// Nobody has asked yet.
+        Unknown = "unknown",
     }
 }
 
@@ -117,27 +108,18 @@ impl From<TrunkReachability> for TrunkState {
     }
 }
 
-/// Whether a destination answers. Ordered worst first: the reach of a trunk is the greatest one
-/// among its destinations.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename = "Reach")]
-pub enum TrunkReachability {
-    /// It failed to answer a few times in a row.
-    Down,
-    /// Nobody has asked yet.
-    Unknown,
-    /// It answered the last time.
-    Up,
-}
-
-impl TrunkReachability {
-    /// The word in the interface.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Down => "down",
-            Self::Unknown => "unknown",
-            Self::Up => "up",
-        }
+named_enum! {
+    /// Whether a destination answers. Ordered worst first: the reach of a trunk is the greatest one
+    /// among its destinations.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    #[serde(rename = "Reach")]
+    pub enum TrunkReachability {
+        /// It failed to answer a few times in a row.
+        Down = "down",
+        /// Nobody has asked yet.
+        Unknown = "unknown",
+        /// It answered the last time.
+        Up = "up",
     }
 }
 

@@ -2,33 +2,26 @@
 
 use strowger_core::acd::agent::AgentState;
 use strowger_core::ids::CampaignName;
+use strowger_core::named_enum;
 use strowger_core::site::{CampaignSpec, Site};
 use strowger_core::state::State;
 
-/// The reason why no agent can take a task now.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StallReason {
-    /// No agent is at work who could call.
-    NobodyAtWork,
-    /// Those at work are on pause.
-    OnPause,
-    /// Those at work ring, talk or are in wrap-up.
-    Busy,
-    /// Callers wait for those who are free, or blending keeps them for inbound calls.
-    CallersWait,
+named_enum! {
+    /// The reason why no agent can take a task now.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum StallReason {
+        /// No agent is at work who could call.
+        NobodyAtWork = "nobody_at_work",
+        /// Those at work are on pause.
+        OnPause = "on_pause",
+        /// Those at work ring, talk or are in wrap-up.
+        Busy = "busy",
+        /// Callers wait for those who are free, or blending keeps them for inbound calls.
+        CallersWait = "callers_wait",
+    }
 }
 
 impl StallReason {
-    /// Its name in the interface.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::NobodyAtWork => "nobody_at_work",
-            Self::OnPause => "on_pause",
-            Self::Busy => "busy",
-            Self::CallersWait => "callers_wait",
-        }
-    }
-
     /// The same as an operator reads it.
     pub fn description(self) -> &'static str {
         match self {
