@@ -50,14 +50,10 @@ impl Withdrawal {
             }
         };
         info!(%call, "withdrawing a call that was rejected before it was committed");
-        let ended = [outbox::TimedObservation::now(Observation::LegEnded {
+        let ended = [outbox::TimedObservation::now(Observation::leg_ended(
             leg,
-            sip_call_id: String::new(),
-            cause: Cause::FAILURE,
-            forward: Vec::new(),
-            other_than: None,
-            quality: None,
-        })];
+            Cause::FAILURE,
+        ))];
         let is_awaiting_ack = !self.refusal_known.load(Ordering::Acquire);
         let began = tokio::time::Instant::now();
         loop {

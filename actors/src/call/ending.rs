@@ -155,13 +155,6 @@ impl CallState {
     /// Reports the end of a leg that was never begun: no other part will.
     pub(super) fn report_unstarted_leg(&mut self, leg: LegId, cause: Cause) {
         self.phase(leg, LegPhase::Gone);
-        self.outbox.push(Observation::LegEnded {
-            leg,
-            sip_call_id: String::new(),
-            cause,
-            forward: Vec::new(),
-            other_than: None,
-            quality: None,
-        });
+        self.outbox.push(Observation::leg_ended(leg, cause));
     }
 }

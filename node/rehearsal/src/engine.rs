@@ -262,29 +262,17 @@ impl<'r> Engine<'r> {
         // Each caller has a domestic number of their own, which a callback can dial.
         let number = format!("+{}202{}", self.site.numbering.country, 2_000_000 + index);
         let e164 = number.parse::<E164>().ok();
+        let node = row.holder.unwrap_or_default();
+        let from = call::Caller {
+            number,
+            trunk: Some(trunk.clone()),
+            e164,
+            ..call::Caller::default()
+        };
+        let tenant = self.site.tenant.clone();
         CallArrived {
-            tenant: self.site.tenant.clone(),
-            address,
-            node: row.holder.unwrap_or_default(),
-            epoch: row.epoch,
-            from: call::Caller {
-                number,
-                trunk: Some(trunk.clone()),
-                e164,
-                ..call::Caller::default()
-            },
-            to: to.to_owned(),
-            sip_call_id: String::new(),
-            remote: None,
-            called: None,
             checkpoint: Some(Vec::new()),
-            replaces: None,
-            known_as: Vec::new(),
-            data: Default::default(),
-            is_stranger: false,
-            received_at: None,
-            source: None,
-            ack: Default::default(),
+            ..CallArrived::new(tenant, address, node, row.epoch, from, to.to_owned())
         }
     }
 

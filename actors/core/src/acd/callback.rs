@@ -142,6 +142,39 @@ pub fn owner_key(tenant: &TenantId, queue: &QueueName, from: &Caller) -> Option<
 }
 
 impl CallbackRow {
+    /// A callback that waits for its first attempt.
+    pub(crate) fn new(
+        id: CallId,
+        tenant: TenantId,
+        queue: QueueName,
+        from: Caller,
+        to: String,
+        taken_at: TimeMs,
+    ) -> Self {
+        Self {
+            id,
+            tenant,
+            queue,
+            from,
+            to,
+            order: id.0,
+            since: taken_at,
+            priority: 0,
+            step: 0,
+            customer: None,
+            taken_at,
+            attempts: 0,
+            passed_over: Vec::new(),
+            state: CallbackState::Waiting,
+            message: None,
+            came_in: None,
+            has_talked: false,
+            data: Default::default(),
+            from_outage: false,
+            refunds: Default::default(),
+        }
+    }
+
     /// True while it seeks no agent. Its id may then stand for the caller who has left a message, and waits in
     /// a queue in the same call.
     pub fn is_dormant(&self) -> bool {

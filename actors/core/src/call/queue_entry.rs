@@ -73,6 +73,28 @@ pub struct QueueEntry {
 }
 
 impl QueueEntry {
+    /// An entry that has not been offered to any agent.
+    pub(crate) fn new(queue: QueueName, order: u64, entered_at: TimeMs, since: TimeMs) -> Self {
+        Self {
+            queue,
+            order,
+            entered_at,
+            since,
+            priority: 0,
+            step: 0,
+            preferred: None,
+            meant_until: None,
+            offers: Vec::new(),
+            passed_over: Vec::new(),
+            music: None,
+            advert: None,
+            adverts: 0,
+            expected_ms: None,
+            forwarded_by: Vec::new(),
+            put_back: 0,
+        }
+    }
+
     /// The caller's own priority, as lists show it.
     pub fn own_priority(&self) -> i64 {
         self.priority.saturating_add(self.put_back)

@@ -716,6 +716,38 @@ pub struct CallArrived {
     pub received_at: Option<TimeMs>,
 }
 
+impl CallArrived {
+    /// An arrival without SIP details, as for a call that the cluster originates.
+    pub fn new(
+        tenant: TenantId,
+        address: IpAddr,
+        node: NodeId,
+        epoch: u32,
+        from: Caller,
+        to: String,
+    ) -> Self {
+        Self {
+            tenant,
+            address,
+            node,
+            epoch,
+            from,
+            to,
+            sip_call_id: String::new(),
+            remote: None,
+            called: None,
+            checkpoint: None,
+            replaces: None,
+            known_as: Vec::new(),
+            data: Default::default(),
+            is_stranger: false,
+            source: None,
+            ack: Default::default(),
+            received_at: None,
+        }
+    }
+}
+
 /// The machine's answer to a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {

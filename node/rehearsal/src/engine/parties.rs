@@ -368,12 +368,5 @@ fn answered(leg: LegId) -> Observation {
 }
 
 fn ended(leg: LegId, cause: Cause) -> Observation {
-    Observation::LegEnded {
-        leg,
-        sip_call_id: String::new(),
-        cause,
-        forward: Vec::new(),
-        other_than: None,
-        quality: None,
-    }
+    Observation::leg_ended(leg, cause)
 }

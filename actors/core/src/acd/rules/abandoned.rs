@@ -6,7 +6,7 @@
 //! who may claim any number, neither push out nor change anybody who has proved one.
 
 use crate::acd::abandoned::AbandonedCallerRow;
-use crate::acd::callback::{CallbackRow, CallbackState};
+use crate::acd::callback::CallbackRow;
 use crate::call::cdr::CdrRow;
 use crate::call::{CallRow, Caller, Cause, Disposition, LegRole};
 use crate::ids::{CallId, CustomerId, TenantId};
@@ -188,26 +188,10 @@ impl State {
         self.event("callback.taken", id, fields);
         let (now, order) = (self.meta.now, self.mint_id());
         self.callbacks.insert(CallbackRow {
-            id,
-            tenant: row.tenant,
-            queue: row.queue,
-            from: row.from,
-            to: row.to,
             order,
             since: now,
-            priority: 0,
-            step: 0,
             customer: row.customer,
-            taken_at: now,
-            attempts: 0,
-            passed_over: Vec::new(),
-            state: CallbackState::Waiting,
-            message: None,
-            came_in: None,
-            has_talked: false,
-            data: Default::default(),
-            from_outage: false,
-            refunds: Default::default(),
+            ..CallbackRow::new(id, row.tenant, row.queue, row.from, row.to, now)
         });
         self.index_callback(id);
         Ok(())

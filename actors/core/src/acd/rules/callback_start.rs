@@ -34,26 +34,20 @@ impl State {
             &call.to
         };
         let row = CallbackRow {
-            id,
-            tenant: call.tenant.clone(),
-            queue: visit.queue.clone(),
-            from: self.served_party(call),
-            to: known.clone(),
             order: visit.order,
             since: visit.since,
             priority: visit.priority,
             step: visit.step,
             customer: call.customer.clone(),
-            taken_at: now,
-            attempts: 0,
-            passed_over: Vec::new(),
-            state: CallbackState::Waiting,
-            message: None,
-            came_in: None,
-            has_talked: false,
             data: call.data.clone(),
-            from_outage: false,
-            refunds: Default::default(),
+            ..CallbackRow::new(
+                id,
+                call.tenant.clone(),
+                visit.queue.clone(),
+                self.served_party(call),
+                known.clone(),
+                now,
+            )
         };
         // A caller who asks twice is called once, at the place of the first request.
         let stands = self.callback_of_caller(&row.tenant, &row.queue, &row.from);

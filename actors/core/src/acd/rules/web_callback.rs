@@ -3,7 +3,7 @@
 //! Anybody can enter any number, so the limits against toll fraud and harassment are enforced here, cluster-wide. An
 //! admitted request is dialled only for a free agent, within the usual spending limits, and gets no VIP priority.
 
-use crate::acd::callback::{CallbackRow, CallbackState};
+use crate::acd::callback::CallbackRow;
 use crate::acd::web_callback::{WebCallback, WebCallbackLog};
 use crate::call::Caller;
 use crate::crm::customer::customers_by_number;
@@ -62,26 +62,16 @@ impl State {
         ];
         self.event("callback.taken", id, fields);
         self.callbacks.insert(CallbackRow {
-            id,
-            tenant: tenant.clone(),
-            queue: spec.queue.clone(),
-            from,
-            to: spec.chat.callback_caller_id.clone(),
-            order: id.0,
             since: now,
-            priority: 0,
-            step: 0,
             customer: customer.map(|one| one.profile.id),
-            taken_at: now,
-            attempts: 0,
-            passed_over: Vec::new(),
-            state: CallbackState::Waiting,
-            message: None,
-            came_in: None,
-            has_talked: false,
-            data: Default::default(),
-            from_outage: false,
-            refunds: Default::default(),
+            ..CallbackRow::new(
+                id,
+                tenant.clone(),
+                spec.queue.clone(),
+                from,
+                spec.chat.callback_caller_id.clone(),
+                now,
+            )
         });
         self.index_callback(id);
         Ok(())
@@ -117,12 +107,10 @@ impl State {
         };
         let from = Caller {
             number: dialled,
-            display: String::new(),
-            extension: None,
             // It marks an external party. The trunk that reaches it replaces the name.
             trunk: Some(TrunkName::from("web")),
             e164: Some(number),
-            hidden: false,
+            ..Caller::default()
         };
         let is_allowed =
             Self::can_call_back(site, &e164) && self.is_caller_dialable(&site.tenant, &from, rule);

@@ -12,15 +12,13 @@ use crate::call::reconcile::{Audio, CallObserved, whisper_to_play};
 use crate::call::stage::{CallbackDial, Stage};
 use crate::call::stages::StageHandler;
 use crate::call::{
-    AckProof, CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
-    QueueEntry,
+    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState, QueueEntry,
 };
 use crate::call_state::CallState;
-use crate::desktop::notes::WrapUpSummary;
 use crate::ids::{AgentId, CallId, LegId, NodeId};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::recording::Recording;
+use crate::state::command::CallArrived;
 use crate::state::{Deadline, State};
 use crate::statistics::rules::counted::QueueContact;
 use crate::statistics::tally::Fact;
@@ -267,22 +265,9 @@ impl State {
         // dialled.
         call.announcement = None;
         call.visit = Some(QueueEntry {
-            queue: queue.1.clone(),
-            order: row.order,
-            entered_at: now,
-            since: row.since,
             priority: row.priority,
             step: row.step,
-            preferred: None,
-            meant_until: None,
-            offers: Vec::new(),
-            passed_over: Vec::new(),
-            music: None,
-            advert: None,
-            adverts: 0,
-            expected_ms: None,
-            forwarded_by: Vec::new(),
-            put_back: 0,
+            ..QueueEntry::new(queue.1.clone(), row.order, now, row.since)
         });
         self.count_queue(&queue.0, &queue.1, Fact::Entered);
         let fact = self.count_departure(&queue, 0, Disposition::Answered);
@@ -322,71 +307,14 @@ impl CallRow {
         now: TimeMs,
         stage: Stage,
     ) -> Self {
+        let (from, to) = (row.from.clone(), row.to.clone());
+        let arrived = CallArrived::new(row.tenant.clone(), address, owner, epoch, from, to);
         Self {
-            placed_by: None,
-            id,
-            tenant: row.tenant.clone(),
-            address,
-            address_epoch: epoch,
-            epoch,
-            owner,
-            moved: false,
-            receivers: Vec::new(),
-            unconfirmed_since: None,
-            from: row.from.clone(),
-            to: row.to.clone(),
             customer: row.customer.clone(),
             priority: row.priority,
-            preferred: None,
             callback: Some(row.id),
-            attempt: 0,
-            started_at: now,
-            stage,
-            legs: Vec::new(),
-            transfers: Vec::new(),
-            forward: None,
-            not_forwarded: Vec::new(),
-            emergency: None,
-            outside: None,
-            visit: None,
-            greeting: None,
-            hold_music: None,
-            announcement: None,
-            exits: Vec::new(),
-            segments: Vec::new(),
-            answered_at: None,
-            talk_ended_at: None,
-            agent: None,
-            held_since: None,
-            held_ms: 0,
-            alone_ms: 0,
-            ending: None,
-            recorded: false,
-            joined: None,
-            stranger: None,
-            source: None,
-            ack: AckProof::default(),
-            listeners: Vec::new(),
-            recording: Recording::default(),
-            menus: Vec::new(),
             data: row.data.clone(),
-            prompts: 0,
-            survey: None,
-            summary: WrapUpSummary::default(),
-            client: None,
-            counted: Vec::new(),
-            hindrance: None,
-            outage: None,
-            canaries: Vec::new(),
-            last_minute: None,
-            training: None,
-            sends_fax: false,
-            auto_dial: None,
-            paced_since: None,
-            card: None,
-            tier: None,
-            task: None,
-            case: None,
+            ..Self::new(id, arrived, now, stage)
         }
     }
 }

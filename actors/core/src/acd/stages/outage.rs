@@ -123,26 +123,20 @@ impl State {
         self.queue_spec(&queue)
             .filter(|_| self.callbacks.len() < limits::CALLBACKS)?;
         let row = CallbackRow {
-            id,
-            tenant: queue.0,
-            queue: queue.1,
-            from: call.from.clone(),
-            to: call.to.clone(),
-            order: id.0,
             since: call.started_at,
             priority: call.priority,
-            step: 0,
             customer: call.customer.clone(),
-            taken_at: now,
-            attempts: 0,
-            passed_over: Vec::new(),
             state: CallbackState::Resting { until },
-            message: None,
-            came_in: None,
-            has_talked: false,
             from_outage: true,
-            refunds: Default::default(),
             data: call.data.clone(),
+            ..CallbackRow::new(
+                id,
+                queue.0,
+                queue.1,
+                call.from.clone(),
+                call.to.clone(),
+                now,
+            )
         };
         let fields = [
             ("queue", Value::from(row.queue.as_str())),

@@ -15,24 +15,10 @@ use crate::state::State;
 use crate::state::command::CallArrived;
 use crate::time::TimeMs;
 
-impl State {
-    pub(crate) fn new_call(&mut self, arrived: CallArrived) -> CallRow {
-        let now = self.meta.now;
-        let id = CallId(self.mint_id());
-        let site = self.site(&arrived.tenant);
-        let hold_music = site.and_then(|site| site.hold_music(None));
-        let client = site.and_then(|site| site.client_of_number(&arrived.to));
-        let client = client.cloned();
-        let station = arrived.from.extension.clone().filter(|_| self.has_level(2));
-        let placed_by =
-            station.and_then(|station| self.signed_in_at(&(arrived.tenant.clone(), station)));
-        let leg = LegRow {
-            sip_call_id: arrived.sip_call_id,
-            remote: arrived.remote,
-            checkpoint: arrived.checkpoint,
-            ..LegRow::new(LegId(self.mint_id()), LegRole::Caller, now)
-        };
-        CallRow {
+impl CallRow {
+    /// A call without legs.
+    pub(crate) fn new(id: CallId, arrived: CallArrived, now: TimeMs, stage: Stage) -> Self {
+        Self {
             id,
             tenant: arrived.tenant,
             address: arrived.address,
@@ -50,8 +36,8 @@ impl State {
             callback: None,
             attempt: 0,
             started_at: now,
-            stage: Stage::ringing(now.plus(limits::EXTENSION_RING_MS)),
-            legs: vec![leg],
+            stage,
+            legs: Vec::new(),
             transfers: Vec::new(),
             forward: None,
             not_forwarded: Vec::new(),
@@ -59,7 +45,7 @@ impl State {
             outside: None,
             visit: None,
             greeting: None,
-            hold_music,
+            hold_music: None,
             announcement: None,
             exits: Vec::new(),
             segments: Vec::new(),
@@ -82,7 +68,7 @@ impl State {
                 ..CallData::default()
             },
             summary: WrapUpSummary::default(),
-            client,
+            client: None,
             counted: Vec::new(),
             hindrance: None,
             outage: None,
@@ -99,7 +85,35 @@ impl State {
             stranger: arrived.is_stranger.then_some(GuestState::Silent),
             source: arrived.source.map(source_of),
             ack: arrived.ack,
+            placed_by: None,
+        }
+    }
+}
+
+impl State {
+    pub(crate) fn new_call(&mut self, mut arrived: CallArrived) -> CallRow {
+        let now = self.meta.now;
+        let id = CallId(self.mint_id());
+        let site = self.site(&arrived.tenant);
+        let hold_music = site.and_then(|site| site.hold_music(None));
+        let client = site.and_then(|site| site.client_of_number(&arrived.to));
+        let client = client.cloned();
+        let station = arrived.from.extension.clone().filter(|_| self.has_level(2));
+        let placed_by =
+            station.and_then(|station| self.signed_in_at(&(arrived.tenant.clone(), station)));
+        let leg = LegRow {
+            sip_call_id: std::mem::take(&mut arrived.sip_call_id),
+            remote: arrived.remote.take(),
+            checkpoint: arrived.checkpoint.take(),
+            ..LegRow::new(LegId(self.mint_id()), LegRole::Caller, now)
+        };
+        let stage = Stage::ringing(now.plus(limits::EXTENSION_RING_MS));
+        CallRow {
+            legs: vec![leg],
+            hold_music,
+            client,
             placed_by,
+            ..CallRow::new(id, arrived, now, stage)
         }
     }
 

@@ -757,22 +757,11 @@ impl State {
         call.hindrance = None;
         call.greeting = entry.greeting;
         call.visit = Some(QueueEntry {
-            queue: queue.clone(),
-            order,
-            entered_at: now,
-            since,
             priority,
-            step: 0,
             preferred: call.preferred.clone(),
-            meant_until: None,
-            offers: Vec::new(),
-            passed_over: Vec::new(),
             music: entry.music,
-            advert: None,
-            adverts: 0,
-            expected_ms: None,
-            forwarded_by: Vec::new(),
             put_back,
+            ..QueueEntry::new(queue.clone(), order, now, since)
         });
         if let Some(leg) = call.legs.first_mut() {
             leg.want = DesiredLegState::Answer;

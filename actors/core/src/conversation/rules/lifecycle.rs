@@ -106,10 +106,6 @@ impl State {
             .filter(is_working)
             .cloned();
         row.phase = ConversationPhase::Waiting(Box::new(QueueEntry {
-            queue,
-            order,
-            entered_at: now,
-            since,
             priority: row
                 .tier
                 .as_ref()
@@ -119,14 +115,7 @@ impl State {
             step: spec.map_or(0, |spec| spec.step_at(0)),
             meant_until: preferred.as_ref().map(|_| now.plus(sticky_ms)),
             preferred,
-            offers: Vec::new(),
-            passed_over: Vec::new(),
-            music: None,
-            advert: None,
-            adverts: 0,
-            expected_ms: None,
-            forwarded_by: Vec::new(),
-            put_back: 0,
+            ..QueueEntry::new(queue, order, now, since)
         }));
         self.count_conversation(row, None, |tally| tally.record(Fact::Entered));
         self.conversation_event("interaction.queued", row, []);

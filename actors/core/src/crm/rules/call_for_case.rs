@@ -47,13 +47,9 @@ impl State {
             Rejection::Conflict(what)
         })?;
         let wish = Dial {
-            to: self.way_outside(tenant, number)?,
-            extension,
             called: Some(number),
             auto_answer: answers,
-            plays: None,
-            says: None,
-            data: Default::default(),
+            ..Dial::new(extension, self.way_outside(tenant, number)?)
         };
         let (call, leg) = self.begin_dial(rows, tenant.clone(), wish, self.pick_anchor())?;
         let site = self.site(tenant).cloned();

@@ -248,32 +248,18 @@ impl State {
             ("from", Value::from(number.as_str())),
             ("to", to.as_str().into()),
         ];
-        let mut call = self.new_call(CallArrived {
-            tenant: row.tenant.clone(),
+        let from = Caller {
+            number,
+            ..Caller::default()
+        };
+        let mut call = self.new_call(CallArrived::new(
+            row.tenant.clone(),
             address,
             node,
             epoch,
-            from: Caller {
-                number,
-                display: String::new(),
-                extension: None,
-                trunk: None,
-                e164: None,
-                hidden: false,
-            },
-            to: to.clone(),
-            sip_call_id: String::new(),
-            remote: None,
-            called: None,
-            checkpoint: None,
-            replaces: None,
-            known_as: Vec::new(),
-            data: Default::default(),
-            is_stranger: false,
-            received_at: None,
-            source: None,
-            ack: Default::default(),
-        });
+            from,
+            to.clone(),
+        ));
         let (id, until) = (call.id, self.meta.now.plus(limits::FAX_RING_MS));
         headers.insert(header::CALL.to_owned(), id.to_string());
         message.attempts += 1;

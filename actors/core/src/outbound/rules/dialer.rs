@@ -67,13 +67,9 @@ impl State {
         let answers = answers && !agent.seated_by_other && request != TaskRequest::RingingPreview;
         let EligibleTask { task, to, .. } = self.find_task(rows, &taker, campaign, is_paced)?;
         let wish = Dial {
-            extension: taker.station.1.clone(),
-            to,
             called: Some(task.number),
             auto_answer: answers,
-            plays: None,
-            says: None,
-            data: Default::default(),
+            ..Dial::new(taker.station.1.clone(), to)
         };
         let (call, _) = self.begin_dial(rows, key.0.clone(), wish, self.campaign_anchor())?;
         self.end_wrap_up(key)?;

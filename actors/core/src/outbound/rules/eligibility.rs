@@ -214,11 +214,8 @@ impl State {
         let (tenant, extension) = (&site.tenant, station.map(|station| &station.1));
         let party = Caller {
             number: number.to_string(),
-            display: String::new(),
-            extension: None,
-            trunk: None,
             e164: Some(number),
-            hidden: false,
+            ..Caller::default()
         };
         let from = extension.cloned().map(Caller::from_extension);
         let way = self.callback_dial_string(tenant, &party).and_then(|to| {

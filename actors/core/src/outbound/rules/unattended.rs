@@ -37,34 +37,15 @@ impl State {
         let spec = site.campaign(&task.campaign)?;
         let from = Caller {
             number: calling_number(&site, spec),
-            display: String::new(),
-            extension: None,
-            trunk: None,
-            e164: None,
-            hidden: false,
+            ..Caller::default()
         };
         let fields = [
             ("from", Value::from(from.number.as_str())),
             ("to", to.as_str().into()),
         ];
         let arrived = CallArrived {
-            tenant: task.tenant.clone(),
-            address,
-            node,
-            epoch,
-            from,
-            to,
-            sip_call_id: String::new(),
-            remote: None,
             called: Some(task.number),
-            checkpoint: None,
-            replaces: None,
-            known_as: Vec::new(),
-            data: Default::default(),
-            is_stranger: false,
-            received_at: None,
-            source: None,
-            ack: Default::default(),
+            ..CallArrived::new(task.tenant.clone(), address, node, epoch, from, to)
         };
         let client = site.client_of_campaign(spec);
         let mut known = customers_by_number(rows, &task.tenant, task.number).into_iter();

@@ -98,24 +98,11 @@ impl State {
         }
         let (address, epoch, node) =
             anchor.ok_or_else(|| Rejection::Conflict("no node can call now".to_owned()))?;
+        let from = Caller::from_extension(extension.clone());
         let arrived = CallArrived {
-            tenant,
-            address,
-            node,
-            epoch,
-            from: Caller::from_extension(extension.clone()),
-            to: wish.to.clone(),
-            sip_call_id: String::new(),
-            remote: None,
             called: wish.called,
-            checkpoint: None,
-            replaces: None,
-            known_as: Vec::new(),
             data: wish.data.clone(),
-            is_stranger: false,
-            received_at: None,
-            source: None,
-            ack: Default::default(),
+            ..CallArrived::new(tenant, address, node, epoch, from, wish.to.clone())
         };
         let party = self.match_customer(rows, &arrived);
         let mut call = self.new_call(arrived);

@@ -348,6 +348,21 @@ pub struct Dial {
     pub data: Variables,
 }
 
+impl Dial {
+    /// A plain call from `extension` to `to`.
+    pub fn new(extension: Extension, to: String) -> Self {
+        Self {
+            extension,
+            to,
+            called: None,
+            auto_answer: false,
+            plays: None,
+            says: None,
+            data: Default::default(),
+        }
+    }
+}
+
 /// Changes of a recording that is kept. Decisions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RecordingChange {

@@ -213,6 +213,18 @@ pub enum Observation {
 }
 
 impl Observation {
+    /// The end of a leg of which only the cause is known.
+    pub fn leg_ended(leg: LegId, cause: Cause) -> Self {
+        Self::LegEnded {
+            leg,
+            sip_call_id: String::new(),
+            cause,
+            forward: Vec::new(),
+            other_than: None,
+            quality: None,
+        }
+    }
+
     /// The leg on which it was made.
     pub fn leg(&self) -> LegId {
         match self {

@@ -63,15 +63,7 @@ impl State {
             agent,
             queues: spec.queues.clone(),
         };
-        let wish = Dial {
-            extension,
-            to: TRAINING.to_owned(),
-            called: None,
-            auto_answer: false,
-            plays: None,
-            says: None,
-            data: Default::default(),
-        };
+        let wish = Dial::new(extension, TRAINING.to_owned());
         let (call, leg) =
             self.originate(rows, tenant, &wish, self.pick_anchor(), Some(training))?;
         self.event("training.started", call, fields);

@@ -4,7 +4,7 @@
 //! can fill the disks; a caller finds the mailbox of an extension where the extension itself leads nowhere,
 //! unless somebody has passed the caller on and gets the call back.
 
-use crate::acd::callback::{CallbackRow, CallbackState};
+use crate::acd::callback::CallbackRow;
 use crate::call::Caller;
 use crate::call::cdr::CdrRow;
 use crate::ids::{CallId, Extension, MailboxName, QueueName, RecordingId, TenantId};
@@ -280,26 +280,18 @@ impl State {
         ];
         self.event("callback.taken", message.call, fields);
         self.callbacks.insert(CallbackRow {
-            id: message.call,
-            tenant: tenant.clone(),
-            queue,
-            from: message.from.clone(),
-            to: message.to.clone(),
             order: message.id.0,
             since: message.left_at,
-            priority: 0,
-            step: 0,
             customer: message.customer.clone(),
-            taken_at: self.meta.now,
-            attempts: 0,
-            passed_over: Vec::new(),
-            state: CallbackState::Waiting,
             message: Some(message.id),
-            came_in: None,
-            has_talked: false,
-            data: Default::default(),
-            from_outage: false,
-            refunds: Default::default(),
+            ..CallbackRow::new(
+                message.call,
+                tenant.clone(),
+                queue,
+                message.from.clone(),
+                message.to.clone(),
+                self.meta.now,
+            )
         });
         self.index_callback(message.call);
     }

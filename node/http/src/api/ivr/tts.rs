@@ -91,13 +91,8 @@ pub async fn play(
         parts: vec![SpokenPart::Value(ValueKind::Text, utterance.text)],
     };
     let wish = Dial {
-        extension: Extension::from(wish.at),
-        to: "say".to_owned(),
-        called: None,
-        auto_answer: false,
-        plays: None,
         says: Some(text),
-        data: Default::default(),
+        ..Dial::new(Extension::from(wish.at), "say".to_owned())
     };
     originate_playback(&reader, tenant, wish).await
 }

@@ -240,13 +240,8 @@ pub(super) async fn play_on_phone(
     set_audit_target(&format!("{id} at {extension}"));
     reader.audio(id, false).await?;
     let wish = Dial {
-        extension: Extension::from(extension),
-        to: id.to_string(),
-        called: None,
-        auto_answer: false,
         plays: Some(id),
-        says: None,
-        data: Default::default(),
+        ..Dial::new(Extension::from(extension), id.to_string())
     };
     originate_playback(reader, tenant, wish).await
 }
