@@ -169,6 +169,11 @@ impl<'d, 't> Section<'d, 't> {
         Some(self.source.location(value.span().start))
     }
 
+    /// `file:line` of a key, or of this table if the key is absent.
+    pub fn location_of(&self, key: &str) -> String {
+        self.key_location(key).unwrap_or_else(|| self.location())
+    }
+
     /// The text of a key, without reading the key.
     pub fn peek(&self, key: &str) -> Option<&'d str> {
         match self.entries?.get(key)?.get_ref() {

@@ -4,10 +4,10 @@ use strowger_core::conversation::Medium;
 use strowger_core::ids::AccountId;
 use strowger_core::limits::{CAPACITY_MAX, LABEL_BYTES};
 use strowger_core::site::AccountSpec;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 
 use super::keys::{AgentKey, SiteKey, fill};
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, value_error};
 use super::words;
 
 pub(super) type AccountKey = SiteKey<AccountSpec>;
@@ -100,12 +100,11 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
         |_, account, text| {
             if text.value.trim().is_empty() || text.value.len() > LABEL_BYTES {
                 let next = format!("use 1 to {LABEL_BYTES} bytes");
-                return Err(OperatorError::new(
-                    code::SITE_VALUE,
+                return Err(value_error(
                     "`survey` is empty or too long",
                     next,
-                )
-                .at(text.place));
+                    text.place,
+                ));
             }
             account.survey = Some(text.value);
             Ok(())
@@ -162,12 +161,11 @@ impl SiteReader<'_> {
             return Err(duplicate(medium.as_str(), &name));
         }
         if accounts.len() >= ACCOUNTS_MAX {
-            return Err(OperatorError::new(
-                code::SITE_VALUE,
+            return Err(value_error(
                 "too many channel accounts",
                 format!("use at most {ACCOUNTS_MAX}"),
-            )
-            .at(name.place));
+                name.place,
+            ));
         }
         Ok((id, spec))
     }

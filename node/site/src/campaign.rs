@@ -6,11 +6,13 @@ use strowger_core::ids::{AgentId, CampaignName, TrunkName};
 use strowger_core::limits::TASK_TEXT_BYTES;
 use strowger_core::site::{CampaignSpec, Retry, Site};
 use strowger_core::time::TimeMs;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
-use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
+use super::read::{
+    Part, SiteReader, check_reference, duplicate, invalid_value, read_name, value_error,
+};
 use super::words;
 use crate::limits;
 
@@ -355,18 +357,14 @@ impl SiteReader<'_> {
             && until <= from
         {
             let what = format!("campaign {} ends before it starts", name.value);
-            let place = part
-                .key_location("until")
-                .unwrap_or_else(|| part.location());
+            let place = part.location_of("until");
             let next = "set `until` to a later date";
-            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(place));
+            return Err(value_error(what, next, place));
         }
         let campaigns = &mut self.read.site.records.campaigns;
         if campaigns.len() >= limits::CAMPAIGNS_MAX {
             let next = format!("use at most {}", limits::CAMPAIGNS_MAX);
-            return Err(
-                OperatorError::new(code::SITE_VALUE, "too many campaigns", next).at(name.place),
-            );
+            return Err(value_error("too many campaigns", next, name.place));
         }
         spec.place = u32::try_from(campaigns.len()).unwrap_or(u32::MAX);
         let known = campaigns.insert(CampaignName::from(name.value.as_str()), spec);

@@ -7,13 +7,13 @@ use strowger_core::ids::AccountId;
 use strowger_core::ivr::flow::lookup::CALLER;
 use strowger_core::outbound::recipient::BUILT_IN;
 use strowger_core::site::{CampaignSpec, VariantSpec};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::campaign::bounded_line;
 use super::keys::{SiteKey, fill};
 use super::limit::{format_amount, parse_money};
-use super::naming::validate_name;
+use super::naming::{validate_name, value_error};
 use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
 use super::words;
 
@@ -375,12 +375,11 @@ fn at_most<'t>(
     max: usize,
 ) -> Result<(), OperatorError> {
     entries.nth(max).map_or(Ok(()), |surplus| {
-        Err(OperatorError::new(
-            code::SITE_VALUE,
+        Err(value_error(
             "too many entries",
             format!("use at most {max}"),
-        )
-        .at(surplus.place.clone()))
+            &surplus.place,
+        ))
     })
 }
 
@@ -427,9 +426,7 @@ fn template(text: Located<String>) -> Result<String, OperatorError> {
         || body.contains(|letter: char| letter.is_control() && !"\n\t".contains(letter))
     {
         let next = format!("use 1 to {TEXT_MAX} printable characters");
-        return Err(
-            OperatorError::new(code::SITE_VALUE, "invalid message `text`", next).at(text.place),
-        );
+        return Err(value_error("invalid message `text`", next, text.place));
     }
     Ok(body)
 }

@@ -9,7 +9,7 @@ use strowger_sip::message::{Scheme, Uri};
 use strowger_sip::transport::Protocol;
 
 use super::keys::{TrunkKey, one_of};
-use super::read::{Part, SiteReader, invalid_value};
+use super::read::{Part, SiteReader, invalid_value, value_error};
 use super::words;
 use crate::limits;
 
@@ -107,7 +107,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
             if trunk.dial_as != DialFormat::AsDialled && country.is_empty() {
                 let what = "`dial_as` requires the tenant's country";
                 let next = "add country = \"49\" to [tenant]";
-                return Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place));
+                return Err(value_error(what, next, text.place));
             }
             Ok(())
         },
@@ -150,13 +150,11 @@ impl SiteReader<'_> {
         name: &Located<String>,
         spec: &mut TrunkSpec,
     ) -> Result<(), OperatorError> {
-        let fault = |what: &str, next: &str, place: String| {
-            Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
-        };
+        let fault = |what: &str, next: &str, place: String| Err(value_error(what, next, place));
         let registers = spec.auth != TrunkAuth::Ip;
         match part.key_location("registrar") {
             None if registers => {
-                let place = part.key_location("auth").unwrap_or_else(|| part.location());
+                let place = part.location_of("auth");
                 let next = "add registrar = \"sip:HOST\" with user and password_file";
                 return fault("a registering trunk requires `registrar`", next, place);
             }
@@ -214,10 +212,8 @@ fn complete_proxy(part: &Part<'_, '_>, spec: &mut TrunkSpec) -> Result<(), Opera
     } else {
         return Ok(());
     };
-    let place = part
-        .key_location("outbound_proxy")
-        .unwrap_or_else(|| part.location());
-    Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
+    let place = part.location_of("outbound_proxy");
+    Err(value_error(what, next, place))
 }
 
 /// A name of ours at a carrier. It becomes part of addresses, and stands between quotes.

@@ -10,7 +10,7 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
 use super::kinds::{check_field_count, format_field, identifier, title};
-use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value};
+use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, value_error};
 use super::words;
 use crate::limits;
 
@@ -208,7 +208,7 @@ impl SiteReader<'_> {
             if let Some(field) = differs {
                 let what = format!("field {} has a different type in {other}", field.name);
                 let next = "use the same `form` and `choices`, or rename the field";
-                return Err(OperatorError::new(code::SITE_VALUE, what, next).at(name.place.clone()));
+                return Err(value_error(what, next, &name.place));
             }
         }
         Ok(())
@@ -226,7 +226,7 @@ impl SiteReader<'_> {
             }
             if steps.len() >= core_limits::CASE_STEPS {
                 let next = format!("use at most {}", core_limits::CASE_STEPS);
-                return Err(OperatorError::new(code::SITE_VALUE, "too many steps", next).at(place));
+                return Err(value_error("too many steps", next, place));
             }
             steps.push(step);
         }

@@ -15,7 +15,7 @@ use super::device::expand_contact;
 use super::keys::{AgentKey, NameKey, PauseKey, QueueKey, StepKey, check, fill};
 use super::read::{
     Part, SiteReader, check_reference, duplicate, expand_names, read_label, read_name,
-    validate_name,
+    validate_name, value_error,
 };
 use super::{client, recording, tables, treatment, words, workplace};
 use crate::limits;
@@ -339,7 +339,7 @@ pub(super) const AGENT: &[AgentKey] = &[
             if let Some(text) = texts.get(core_limits::FORKS_PER_CALL - 1) {
                 let what = format!("an agent has {} devices", texts.len());
                 let next = format!("use fewer than {}", core_limits::FORKS_PER_CALL);
-                return Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone()));
+                return Err(value_error(what, next, &text.place));
             }
             agent.devices = texts.into_iter().map(|text| text.value).collect();
             Ok(())
@@ -491,7 +491,7 @@ impl SiteReader<'_> {
         if steps.len() > core_limits::RELAX_STEPS {
             let what = format!("`relax` has {} steps", steps.len());
             let next = format!("use at most {}", core_limits::RELAX_STEPS);
-            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()));
+            return Err(value_error(what, next, part.location()));
         }
         let mut relax: Vec<RelaxStep> = Vec::with_capacity(steps.len());
         for step in steps {
@@ -509,7 +509,7 @@ impl SiteReader<'_> {
         let rule = SkillRule::parse(&text.value).map_err(|why| {
             let what = format!("invalid skill expression \"{}\": {why}", text.value);
             let next = "use an expression such as lang>=2 & (tv | radio)";
-            OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone())
+            value_error(what, next, &text.place)
         })?;
         for skill in rule.names() {
             self.named.rules.push(Located {
@@ -524,9 +524,7 @@ impl SiteReader<'_> {
     fn step(&mut self, mut part: Part<'_, '_>, latest: u64) -> Result<RelaxStep, OperatorError> {
         let mut step = RelaxStep::default();
         fill(&[STEP], self, &mut part, &mut step)?;
-        let fault = |what: String, next: &str| {
-            Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()))
-        };
+        let fault = |what: String, next: &str| Err(value_error(what, next, part.location()));
         if step.after_ms <= latest {
             let seconds = step.after_ms / 1_000;
             let what = format!("the `relax` step at {seconds} s is out of order");

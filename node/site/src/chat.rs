@@ -3,11 +3,11 @@
 use rustls::pki_types::ServerName;
 use strowger_core::conversation::Medium;
 use strowger_dialplan::numbering::strip_separators;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::account::AccountKey;
-use super::read::{Part, SiteReader, invalid_value};
+use super::read::{Part, SiteReader, invalid_value, value_error};
 use super::{sources, words};
 
 pub(super) const CHAT: &[AccountKey] = &[
@@ -141,16 +141,13 @@ impl SiteReader<'_> {
         if !spec.chat.callback_numbers.is_empty()
             && let Some((_, key)) = requirements.into_iter().find(|(is_missing, _)| *is_missing)
         {
-            let place = part
-                .key_location("callback_numbers")
-                .unwrap_or_else(|| part.location());
+            let place = part.location_of("callback_numbers");
             let what = format!("`callback_numbers` requires {key}");
-            return Err(OperatorError::new(
-                code::SITE_VALUE,
+            return Err(value_error(
                 what,
                 "set it, or remove `callback_numbers`",
-            )
-            .at(place));
+                place,
+            ));
         }
         site.accounts.insert(id, spec);
         Ok(())
@@ -196,12 +193,11 @@ fn prefix(text: Located<String>) -> Result<String, OperatorError> {
 
 fn limited(text: Located<String>, max: usize) -> Result<String, OperatorError> {
     if text.value.chars().count() > max {
-        return Err(OperatorError::new(
-            code::SITE_VALUE,
+        return Err(value_error(
             "the text is too long",
             format!("use at most {max} characters"),
-        )
-        .at(text.place));
+            text.place,
+        ));
     }
     Ok(text.value)
 }

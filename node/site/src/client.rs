@@ -6,7 +6,7 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{NumberKey, QueueKey, SiteKey, fill};
-use super::read::{Part, SiteReader, check_reference, duplicate, read_name};
+use super::read::{Part, SiteReader, check_reference, duplicate, read_name, value_error};
 use super::workplace::page_url;
 use super::{tables, words};
 use crate::limits;
@@ -139,8 +139,11 @@ impl SiteReader<'_> {
                 let what = format!("the client's `{key}` exceeds the tenant's {limit} days");
                 let next =
                     "set the longest period in [tenant], and shorter ones for the other clients";
-                return Err(OperatorError::new(code::SITE_VALUE, what, next)
-                    .at(part.key_location(key).unwrap_or(name.place)));
+                return Err(value_error(
+                    what,
+                    next,
+                    part.key_location(key).unwrap_or(name.place),
+                ));
             }
         }
         if spec.title.is_empty() {
@@ -191,7 +194,7 @@ impl SiteReader<'_> {
                 "queue {queue} requires an outcome, but all outcomes belong to other clients"
             );
             let next = "add a shared [[outcome]], or one for the queue's client";
-            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()));
+            return Err(value_error(what, next, part.location()));
         }
         let Some(name) = owner else {
             return Ok(());
@@ -225,7 +228,7 @@ impl SiteReader<'_> {
         {
             let what = format!("this number's queue belongs to client {other}");
             let next = "use that client, or remove the key";
-            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone()));
+            return Err(value_error(what, next, &text.place));
         }
         let Some(name) = own.or(of_queue) else {
             return Ok(());

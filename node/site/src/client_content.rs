@@ -5,7 +5,7 @@ use strowger_core::site::{PricedUnit, Site};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
-use super::read::{Part, SiteReader};
+use super::read::{Part, SiteReader, value_error};
 
 impl SiteReader<'_> {
     /// The client in a section's `client` key.
@@ -26,7 +26,7 @@ impl SiteReader<'_> {
                 let what =
                     format!("script {script} belongs to client {client}, but {user} uses it");
                 let next = "use another script there, or remove `client` to share this one";
-                return Err(OperatorError::new(code::SITE_VALUE, what, next).at(owner.place));
+                return Err(value_error(what, next, owner.place));
             }
             if let Some(spec) = self.read.site.clients.get_mut(&client) {
                 spec.scripts.insert(script);

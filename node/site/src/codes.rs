@@ -1,11 +1,11 @@
 //! The codes that phones dial, as a site may change them.
 
 use strowger_core::site::FeatureCodes;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
-use super::read::{Part, SiteReader, invalid_value};
+use super::read::{Part, SiteReader, invalid_value, value_error};
 
 type CodeKey = SiteKey<FeatureCodes>;
 
@@ -97,7 +97,7 @@ impl SiteReader<'_> {
                 let next = "change one so that no code is a prefix of another";
                 let written = part.key_location(key).or_else(|| part.key_location(other));
                 let written = written.unwrap_or_else(|| part.location());
-                return Err(OperatorError::new(code::SITE_VALUE, what, next).at(written));
+                return Err(value_error(what, next, written));
             }
         }
         self.read.site.codes = codes;

@@ -6,7 +6,7 @@ use strowger_platform::fault::{OperatorError, code};
 
 use super::account::AccountKey;
 use super::look_up::{ca_fingerprint, certificates};
-use super::read::{Part, SiteReader};
+use super::read::{Part, SiteReader, value_error};
 use super::webhook::{check_url, rejection_reason};
 
 /// The secret is a bearer token on a public route, so it must resist guessing.
@@ -57,8 +57,8 @@ impl SiteReader<'_> {
     ) -> Result<(), OperatorError> {
         let (id, mut spec) = self.account(Medium::Connector, CONNECTOR, &mut part)?;
         if let Some((what, next)) = rejection_reason(&spec.endpoint, spec.connector.inside) {
-            let place = part.key_location("url").unwrap_or_else(|| part.location());
-            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(place));
+            let place = part.location_of("url");
+            return Err(value_error(what, next, place));
         }
         let path = part.required("secret_file")?;
         self.account_secret(&id, &mut spec, &path)?;

@@ -3,13 +3,13 @@
 use axum::http::Uri;
 use strowger_core::ids::CopyName;
 use strowger_core::site::{SyncSource, SyncSpec};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::credential::{api_token, single_line};
 use super::keys::{SiteKey, fill};
 use super::look_up::{ca_fingerprint, certificates, check_address, is_cleartext};
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, value_error};
 use super::words;
 use crate::limits;
 
@@ -164,9 +164,7 @@ impl SiteReader<'_> {
         fill(&[COPY], self, &mut part, &mut spec)?;
         let name = read_name(&mut part, "name")?;
         let own = CopyName::from(name.value.as_str());
-        let fault = |what: &str, next: &str, place: String| {
-            Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
-        };
+        let fault = |what: &str, next: &str, place: String| Err(value_error(what, next, place));
         if let Some(place) = part.key_location("items")
             && !matches!(spec.from, SyncSource::Url(_))
         {

@@ -8,7 +8,7 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
 use super::look_up::{ca_fingerprint, certificates, is_cleartext};
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, value_error};
 use super::webhook::check_url;
 use super::words;
 use crate::limits;
@@ -203,10 +203,11 @@ fn check_integration(site: &Site, text: &Located<String>) -> Result<(), Operator
     } else {
         return Ok(());
     };
-    Err(
-        OperatorError::new(code::SITE_VALUE, format!("{} {what}", text.value), next)
-            .at(text.place.clone()),
-    )
+    Err(value_error(
+        format!("{} {what}", text.value),
+        next,
+        &text.place,
+    ))
 }
 
 impl SiteReader<'_> {
@@ -229,12 +230,7 @@ impl SiteReader<'_> {
             .find_map(|key| Some((key, part.key_location(key)?)))
         {
             let what = format!("`{key}` applies only to OAuth");
-            return Err(OperatorError::new(
-                code::SITE_VALUE,
-                what,
-                "remove it, or use `token_url`",
-            )
-            .at(place));
+            return Err(value_error(what, "remove it, or use `token_url`", place));
         }
         self.store_secret(
             CredentialSpec::secret(&name.value),

@@ -1,11 +1,11 @@
 //! The dialer keys of `[[campaign]]`: preview, predictive pacing, blending and local calling hours.
 
 use strowger_core::site::{CampaignSpec, DialerSpec, DiallingMode, Site};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 
 use super::keys::SiteKey;
 use super::phones::zone::Zone;
-use super::read::{Part, SiteReader};
+use super::read::{Part, SiteReader, value_error};
 
 type CampaignKey = SiteKey<CampaignSpec>;
 
@@ -71,8 +71,8 @@ impl SiteReader<'_> {
         part: &Part<'_, '_>,
     ) -> Result<(), OperatorError> {
         let invalid = |key: &str, what: &str, next: &str| {
-            let place = part.key_location(key).unwrap_or_else(|| part.location());
-            Err(OperatorError::new(code::SITE_VALUE, what.to_owned(), next.to_owned()).at(place))
+            let place = part.location_of(key);
+            Err(value_error(what.to_owned(), next.to_owned(), place))
         };
         if spec.pace == DiallingMode::Predictive && spec.queue.is_none() {
             return invalid(

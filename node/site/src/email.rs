@@ -9,7 +9,7 @@ use strowger_platform::toml_reader::Located;
 use super::account::AccountKey;
 use super::credential::single_line;
 use super::look_up::{ca_fingerprint, certificates};
-use super::read::{Part, SiteReader, invalid_value};
+use super::read::{Part, SiteReader, invalid_value, value_error};
 use super::webhook::check_url;
 use super::words;
 
@@ -185,12 +185,7 @@ fn auto_reply(text: Located<String>) -> Result<String, OperatorError> {
     };
     checked.map(|()| content.text).map_err(|why| {
         let what = format!("invalid `auto_reply`: {why}");
-        OperatorError::new(
-            code::SITE_VALUE,
-            what,
-            "use a short text, or remove the key",
-        )
-        .at(text.place)
+        value_error(what, "use a short text, or remove the key", text.place)
     })
 }
 
@@ -207,12 +202,11 @@ impl SiteReader<'_> {
             others.find(|(_, other)| is_same_folder(&spec.email, &other.email))
         {
             let what = format!("{other} already imports this folder");
-            return Err(OperatorError::new(
-                code::SITE_VALUE,
+            return Err(value_error(
                 what,
                 "use another `folder`, or omit `imap`",
-            )
-            .at(part.location()));
+                part.location(),
+            ));
         }
         spec.endpoint = format!(
             "{} {}",

@@ -4,11 +4,11 @@
 use strowger_core::pbx::dial_plan::emergency_service;
 use strowger_core::site::Site;
 use strowger_dialplan::numbering;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{ExtensionKey, GlobalKey};
-use super::read::invalid_value;
+use super::read::{invalid_value, value_error};
 use super::words;
 
 /// Digits of an emergency number at most.
@@ -185,7 +185,7 @@ pub(super) fn check_conflict(site: &Site, number: &Located<String>) -> Result<()
     let what = format!("{which}: calls to it reach emergency services");
     let next = "choose another number. To answer it internally, for example at an on-site fire brigade, add \
      a [[number]] and list it in `emergency_here` in [tenant]";
-    Err(OperatorError::new(code::SITE_VALUE, what, next).at(number.place.clone()))
+    Err(value_error(what, next, &number.place))
 }
 
 #[cfg(test)]

@@ -7,12 +7,12 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
 use strowger_dialplan::business_hours::day;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::hours::parse_spans;
 use super::keys::{NameKey, check};
-use super::read::{Part, SiteReader, duplicate, invalid_value};
+use super::read::{Part, SiteReader, duplicate, invalid_value, value_error};
 use crate::limits;
 
 pub(super) const HOLIDAY: &[NameKey] = &[
@@ -99,7 +99,7 @@ impl SiteReader<'_> {
                         schedule.value
                     );
                     let next = format!("use at most {}", limits::HOLIDAYS_MAX);
-                    return Err(OperatorError::new(code::SITE_VALUE, what, next).at(place));
+                    return Err(value_error(what, next, place));
                 }
             }
         }
@@ -115,7 +115,7 @@ impl SiteReader<'_> {
         let dates =
             ics::dates(self.attachment(file)?, today.year() - 1, horizon).map_err(|error| {
                 let place = error.location(&file.value);
-                OperatorError::new(code::SITE_VALUE, error.what, error.next).at(place)
+                value_error(error.what, error.next, place)
             })?;
         if dates.last().is_none_or(|last| *last < today) {
             self.read.ineffective.push(format!(

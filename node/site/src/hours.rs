@@ -9,11 +9,13 @@ use jiff::tz::TimeZone;
 use strowger_core::ids::HoursName;
 use strowger_core::pbx::business_hours::{DAY_MIN, HoursSpec, Span};
 use strowger_core::site::AfterHoursAction;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{HoursKey, NumberKey, fill};
-use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
+use super::read::{
+    Part, SiteReader, check_reference, duplicate, invalid_value, read_name, value_error,
+};
 use super::words;
 use crate::limits;
 
@@ -132,7 +134,7 @@ impl SiteReader<'_> {
         }
         let what = format!("business hours {} are never open", name.value);
         let next = "add at least one day, such as mon = \"09:00-18:00\"";
-        Err(OperatorError::new(code::SITE_VALUE, what, next).at(name.place.clone()))
+        Err(value_error(what, next, &name.place))
     }
 
     pub(super) fn hours_named(&self, name: &Located<String>) -> Result<HoursName, OperatorError> {
@@ -173,9 +175,7 @@ pub(super) fn parse_spans(text: &Located<String>) -> Result<Vec<Span>, OperatorE
             let next = "use a value such as \"09:00-12:00 13:00-18:00\", or \"\" for closed";
             return Err(invalid_value(text, "a valid list of time ranges", next));
         };
-        let fault = |what: String, next: &str| {
-            Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone()))
-        };
+        let fault = |what: String, next: &str| Err(value_error(what, next, &text.place));
         if to <= from {
             let what = format!("time range {word} ends before it starts");
             let next = "split it at midnight: 22:00-24:00, then 00:00-06:00 on the next day";

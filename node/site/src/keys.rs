@@ -17,10 +17,10 @@ use strowger_core::site::{
 };
 use strowger_core::statistics::tally::Formula;
 use strowger_core::targets::metric::Metric;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::read::{Part, SiteReader, invalid_value};
+use super::read::{Part, SiteReader, invalid_value, value_error};
 use super::words;
 
 /// One key of a section that describes an `S`.
@@ -546,7 +546,7 @@ fn broken(all: &[Rule], part: &mut Part<'_, '_>) -> Vec<OperatorError> {
         format!("{name} = {}", known.map_or("…", |key| key.example))
     };
     let mut fault = |what: String, next: String, place: String| {
-        found.push(OperatorError::new(code::SITE_VALUE, what, next).at(place));
+        found.push(value_error(what, next, place));
     };
     for key in all {
         let (name, section) = (key.name, part.name());

@@ -10,7 +10,9 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill, non_default_values};
-use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
+use super::read::{
+    Part, SiteReader, check_reference, duplicate, invalid_value, read_name, value_error,
+};
 use super::words;
 use crate::limits;
 
@@ -198,9 +200,7 @@ fn choices(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
     for text in texts {
         if words.len() >= limits::FIELD_CHOICES_MAX {
             let next = format!("use at most {}", limits::FIELD_CHOICES_MAX);
-            return Err(
-                OperatorError::new(code::SITE_VALUE, "too many choices", next).at(text.place),
-            );
+            return Err(value_error("too many choices", next, text.place));
         }
         let place = text.place.clone();
         let word = title(text)?;
@@ -369,8 +369,8 @@ impl SiteReader<'_> {
         fill(&[FIELD], self, part, &mut field)?;
         let name = identifier(part)?;
         let fault = |what: String, next: &str| {
-            let place = part.key_location("form").unwrap_or_else(|| part.location());
-            Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
+            let place = part.location_of("form");
+            Err(value_error(what, next, place))
         };
         if own.contains(&name.value.as_str()) && field.form != FieldType::Text {
             let what = format!("`{}` is a built-in field with a fixed type", name.value);
@@ -397,7 +397,7 @@ pub(super) fn check_field_count(
         return Ok(());
     }
     let next = format!("use at most {}", limits::FIELDS_MAX);
-    Err(OperatorError::new(code::SITE_VALUE, "too many fields", next).at(name.place.clone()))
+    Err(value_error("too many fields", next, &name.place))
 }
 
 /// The fields of customers and the kinds of record that a site declares, for people.

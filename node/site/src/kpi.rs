@@ -5,12 +5,14 @@ use strowger_core::site::{Script, Target};
 use strowger_core::targets::canary::CanarySpec;
 use strowger_core::targets::metric::{Driver, Metric};
 use strowger_core::targets::{TargetSpec, percent_text};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::mail_server;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill, one_of};
-use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
+use super::read::{
+    Part, SiteReader, check_reference, duplicate, invalid_value, read_name, value_error,
+};
 use super::words;
 
 /// The length of an owner or process step, which alarms and table cells show.
@@ -144,12 +146,11 @@ impl SiteReader<'_> {
         fill(&[CANARY], self, &mut part, &mut spec)?;
         let name = read_name(&mut part, "name")?;
         let invalid = |what: &str, next: &str| {
-            Err(OperatorError::new(
-                code::SITE_VALUE,
+            Err(value_error(
                 format!("canary {} {what}", name.value),
                 next,
-            )
-            .at(name.place.clone()))
+                &name.place,
+            ))
         };
         if spec.baseline == spec.candidate {
             return invalid(
@@ -185,10 +186,11 @@ impl SiteReader<'_> {
         match others.find(|(_, other)| other.baseline == script || other.candidate == script) {
             Some((name, _)) => {
                 let what = format!("{script} is already part of canary {name}");
-                Err(
-                    OperatorError::new(code::SITE_VALUE, what, "run one canary at a time for it")
-                        .at(text.place.clone()),
-                )
+                Err(value_error(
+                    what,
+                    "run one canary at a time for it",
+                    &text.place,
+                ))
             }
             None => Ok(script),
         }
@@ -232,22 +234,22 @@ fn list<T>(
 }
 
 fn too_many(things: &str, most: usize, at: &Located<String>) -> OperatorError {
-    OperatorError::new(
-        code::SITE_VALUE,
+    value_error(
         format!("too many {things}"),
         format!("use at most {most}"),
+        &at.place,
     )
-    .at(at.place.clone())
 }
 
 fn label(text: &Located<String>) -> Result<String, OperatorError> {
     let label = text.value.trim();
     if !(1..=LABEL_CHARS).contains(&label.chars().count()) || label.contains(char::is_control) {
         let next = format!("use one line of 1 to {LABEL_CHARS} characters");
-        return Err(
-            OperatorError::new(code::SITE_VALUE, "invalid owner or process step", next)
-                .at(text.place.clone()),
-        );
+        return Err(value_error(
+            "invalid owner or process step",
+            next,
+            &text.place,
+        ));
     }
     Ok(label.to_owned())
 }

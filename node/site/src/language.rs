@@ -18,7 +18,7 @@ use strowger_speech::system_prompts::NOT_SPOKEN;
 use strowger_speech::tts::Utterance;
 
 use super::keys::{NameKey, check};
-use super::read::{Part, SiteReader, duplicate, invalid_value};
+use super::read::{Part, SiteReader, duplicate, invalid_value, value_error};
 use crate::limits;
 
 pub(super) const LANGUAGE: &[NameKey] = &[
@@ -68,7 +68,7 @@ impl PromptSetSource {
         let PromptSetError { file, line, what } = why;
         let path = self.path.as_deref().unwrap_or("built-in language");
         let next = "correct the file";
-        OperatorError::new(code::SITE_VALUE, what.clone(), next).at(format!("{path}/{file}:{line}"))
+        value_error(what.clone(), next, format!("{path}/{file}:{line}"))
     }
 }
 

@@ -100,6 +100,8 @@ use strowger_speech::tts::of_site::{StubSynthesizer, Synthesizer};
 pub use self::keys::NewestKey;
 use self::mistakes::SiteErrors;
 
+use crate::naming::value_error;
+
 /// A site as read from its files.
 #[derive(Clone, Debug, Default)]
 pub struct ParsedSite {
@@ -187,9 +189,7 @@ pub fn read_with_tts(
     if text.len() > limits::SITE_TEXT_BYTES_MAX {
         let what = format!("the site file is too large ({} bytes)", text.len());
         let next = format!("use at most {}", limits::SITE_TEXT_BYTES_MAX);
-        return Err(OperatorError::new(code::SITE_VALUE, what, next)
-            .at(file)
-            .into());
+        return Err(value_error(what, next, file).into());
     }
     let source = TomlSource::new(file, text, CODES, &[]);
     let parsed = source.parse()?;

@@ -13,7 +13,9 @@ use strowger_platform::toml_reader::Located;
 
 use super::credential::api_token;
 use super::keys::{SiteKey, fill};
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, validate_name};
+use super::read::{
+    Part, SiteReader, duplicate, invalid_value, read_name, validate_name, value_error,
+};
 use super::words;
 use crate::limits;
 
@@ -76,7 +78,7 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
                 }
                 if spec.fields.len() >= LOOK_UP_FIELDS {
                     let next = format!("use at most {LOOK_UP_FIELDS}");
-                    return Err(OperatorError::new(code::SITE_VALUE, "too many fields", next).at(text.place));
+                    return Err(value_error("too many fields", next, text.place));
                 }
                 spec.fields.push(text.value);
             }
@@ -211,9 +213,7 @@ impl SiteReader<'_> {
         let mut spec = LookupSpec::default();
         fill(&[LOOK_UP], self, &mut part, &mut spec)?;
         let name = read_name(&mut part, "name")?;
-        let fault = |what: &str, next: &str, place: String| {
-            Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
-        };
+        let fault = |what: &str, next: &str, place: String| Err(value_error(what, next, place));
         let own = ["secret_file", "ca_file"].map(|key| part.key_location(key));
         if let Some(place) = own.into_iter().flatten().next()
             && spec.from == LookupSource::Customers

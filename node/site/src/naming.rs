@@ -61,7 +61,7 @@ pub(super) fn read_label(
 pub(super) fn validate_name(name: &Located<String>) -> Result<(), OperatorError> {
     check_name(&name.value).map_err(|why| {
         let next = "use letters, digits and . - _ + * #";
-        OperatorError::new(code::SITE_VALUE, why, next).at(name.place.clone())
+        value_error(why, next, &name.place)
     })
 }
 
@@ -90,9 +90,18 @@ pub(super) fn parse_value<T: FromStr>(
         .map_err(|_| invalid_value(text, wanted, "correct the value"))
 }
 
+/// The error for an invalid value at `place` in the site file.
+pub(super) fn value_error(
+    what: impl Into<String>,
+    next: impl Into<String>,
+    place: impl Into<String>,
+) -> OperatorError {
+    OperatorError::new(code::SITE_VALUE, what, next).at(place)
+}
+
 pub(super) fn invalid_value(text: &Located<String>, wanted: &str, next: &str) -> OperatorError {
     let what = format!("\"{}\" is not {wanted}", text.value);
-    OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone())
+    value_error(what, next, &text.place)
 }
 
 pub(super) fn duplicate(word: &str, name: &Located<String>) -> OperatorError {

@@ -11,7 +11,7 @@ use strowger_table::crm::CustomerColumns;
 use super::carrier::parse_password;
 use super::keys::{SiteKey, fill};
 use super::look_up::{ca_fingerprint, certificates, check_address};
-use super::read::{Part, SiteReader, check_reference, duplicate, read_name};
+use super::read::{Part, SiteReader, check_reference, duplicate, read_name, value_error};
 use super::webhook::{check_url, rejection_reason};
 use super::words;
 use crate::limits;
@@ -186,10 +186,6 @@ pub(super) fn describe((name, spec): (&CrmName, &CrmSpec)) -> String {
     format!("{name} ({of}): {}", both.join("; "))
 }
 
-fn fault(what: impl Into<String>, next: impl Into<String>, place: String) -> OperatorError {
-    OperatorError::new(code::SITE_VALUE, what, next).at(place)
-}
-
 impl SiteReader<'_> {
     /// Reads `[[crm]]`.
     pub(super) fn crm(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
@@ -198,7 +194,7 @@ impl SiteReader<'_> {
         let name = read_name(&mut part, "name")?;
         if spec.card.is_none() && spec.calls.is_none() {
             let next = "add `card`, `calls` or both";
-            return Err(fault(
+            return Err(value_error(
                 "the external CRM has neither a lookup nor write-back",
                 next,
                 name.place,
@@ -216,11 +212,11 @@ impl SiteReader<'_> {
         if let Some((other, _)) = crms.iter().find(|one| is_same(one.1) && *one.0 != own) {
             let what = format!("these calls are already assigned to CRM {other}");
             let next = "use different queues or a different client";
-            return Err(fault(what, next, name.place));
+            return Err(value_error(what, next, name.place));
         }
         if crms.len() >= limits::CRMS_MAX {
             let next = format!("use at most {}", limits::CRMS_MAX);
-            return Err(fault("too many external CRMs", next, name.place));
+            return Err(value_error("too many external CRMs", next, name.place));
         }
         let known = crms.insert(own, spec);
         known.map_or(Ok(()), |_| Err(duplicate("crm", &name)))
@@ -233,10 +229,14 @@ impl SiteReader<'_> {
         let Some(look_up) = look_up else {
             return Ok(());
         };
-        let place = part.key_location("card").unwrap_or_else(|| part.location());
+        let place = part.location_of("card");
         if look_up.from == LookupSource::Customers {
             let what = "this lookup queries the built-in CRM";
-            return Err(fault(what, "use a lookup with `url` or `line`", place));
+            return Err(value_error(
+                what,
+                "use a lookup with `url` or `line`",
+                place,
+            ));
         }
         for (_, Located { value, place }) in part.named_texts("fields")? {
             if !look_up.fields.contains(&value) {
@@ -246,7 +246,7 @@ impl SiteReader<'_> {
                     Some(near) => format!("did you mean `{near}`?"),
                     None => format!("available fields: {}", look_up.fields.join(", ")),
                 };
-                return Err(fault(what, next, place));
+                return Err(value_error(what, next, place));
             }
         }
         let columns = spec.columns(&look_up.fields);
@@ -256,7 +256,7 @@ impl SiteReader<'_> {
             .map_err(|why| {
                 let what = format!("the lookup fields do not map to a customer: {why}");
                 let next = "map them to customer fields, such as fields = {id = \"number\"}";
-                fault(what, next, place)
+                value_error(what, next, place)
             })
     }
 
@@ -270,19 +270,17 @@ impl SiteReader<'_> {
         let Some(calls) = &spec.calls else {
             return Ok(());
         };
-        let place = part
-            .key_location("calls")
-            .unwrap_or_else(|| part.location());
+        let place = part.location_of("calls");
         let is_url = matches!(calls, CallLogTarget::Url(_));
         if let Some((what, next)) =
             rejection_reason(calls.address(), spec.inside).filter(|_| is_url)
         {
-            return Err(fault(what, next, place));
+            return Err(value_error(what, next, place));
         }
         let Some(path) = part.text("secret_file")? else {
             let what = "`calls` requires a shared secret";
             let next = "add secret_file and configure the same secret in the CRM";
-            return Err(fault(what, next, place));
+            return Err(value_error(what, next, place));
         };
         let secret = parse_password(&path, self.attachment(&path)?)?;
         if is_url && signing_key(&secret).is_none() {

@@ -6,11 +6,13 @@ use strowger_core::ids::Extension;
 use strowger_core::limits::PAGE_MEMBERS;
 use strowger_core::pbx::dial_plan::FeatureCode;
 use strowger_core::site::PageSpec;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{ExtensionKey, SiteKey, fill};
-use super::read::{Part, SiteReader, duplicate, expand_names, normalize_number, validate_name};
+use super::read::{
+    Part, SiteReader, duplicate, expand_names, normalize_number, validate_name, value_error,
+};
 use super::{emergency, words};
 
 type PageKey = SiteKey<PageSpec>;
@@ -97,12 +99,11 @@ impl SiteReader<'_> {
         }
         if !(1..=PAGE_MEMBERS).contains(&spec.members.len()) {
             let what = format!("paging group {digits} has {} members", spec.members.len());
-            return Err(OperatorError::new(
-                code::SITE_VALUE,
+            return Err(value_error(
                 what,
                 format!("list 1 to {PAGE_MEMBERS} extensions"),
-            )
-            .at(number.place));
+                number.place,
+            ));
         }
         site.pages.insert(number.value, spec);
         Ok(())

@@ -7,7 +7,7 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{GlobalKey, SiteKey, fill};
 use super::limit::{format_amount, parse_money};
-use super::read::{Part, SiteReader, check_reference, invalid_value};
+use super::read::{Part, SiteReader, check_reference, invalid_value, value_error};
 use super::words;
 use crate::limits;
 
@@ -60,12 +60,11 @@ fn lines(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
         {
             let next =
                 format!("use at most {most} lines of {longest} characters, each a list item");
-            return Err(OperatorError::new(
-                code::SITE_VALUE,
+            return Err(value_error(
                 "the text does not fit on a statement",
                 next,
-            )
-            .at(text.place));
+                text.place,
+            ));
         }
         Ok(text.value)
     };
@@ -189,7 +188,7 @@ impl SiteReader<'_> {
         if written.len() > limits::PRICES_MAX {
             let what = format!("a client has {} prices", written.len());
             let next = format!("use at most {}", limits::PRICES_MAX);
-            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()));
+            return Err(value_error(what, next, part.location()));
         }
         let mut prices: Vec<PriceSpec> = Vec::with_capacity(written.len());
         for one in written {

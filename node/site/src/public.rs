@@ -3,11 +3,11 @@
 use std::net::IpAddr;
 
 use strowger_core::site::NatSpec;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{PublicKey, fill};
-use super::read::{Part, SiteReader, invalid_value, parse_value};
+use super::read::{Part, SiteReader, invalid_value, parse_value, value_error};
 use super::sources::network;
 use super::whole::unusable_reason;
 use super::words;
@@ -62,7 +62,7 @@ fn address(text: &Located<String>, service_addresses: &[IpAddr]) -> Result<IpAdd
     why.map_or(Ok(address), |why| {
         let what = format!("invalid public address {address}: {why}");
         let next = "use the address that carriers see, or remove [public] if there is no NAT";
-        Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone()))
+        Err(value_error(what, next, &text.place))
     })
 }
 
@@ -79,7 +79,7 @@ impl SiteReader<'_> {
                 .key_location("inside")
                 .or_else(|| part.key_location("address"));
             let place = place.unwrap_or_else(|| part.location());
-            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(place));
+            return Err(value_error(what, next, place));
         }
         self.read.site.public = Some(public);
         Ok(())

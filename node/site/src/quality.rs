@@ -8,11 +8,11 @@ use strowger_core::ids::{AgentId, QueueName, TeamName};
 use strowger_core::limits::{SCORECARD_CRITERIA, SCORECARD_SCALE};
 use strowger_core::quality::review::VOICE;
 use strowger_core::quality::scorecard::{Criterion, SamplingRule, Scorecard};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill, non_default_values, one_of};
-use super::naming::{check_reference, duplicate, validate_name};
+use super::naming::{check_reference, duplicate, validate_name, value_error};
 use super::read::{Part, SiteReader};
 use super::words;
 
@@ -310,12 +310,11 @@ fn short(text: Located<String>) -> Result<String, OperatorError> {
     let length = text.value.chars().count();
     if length > TEXT_CHARS_MAX {
         let what = format!("the text has {length} characters");
-        return Err(OperatorError::new(
-            code::SITE_VALUE,
+        return Err(value_error(
             what,
             format!("use at most {TEXT_CHARS_MAX}"),
-        )
-        .at(text.place));
+            text.place,
+        ));
     }
     Ok(text.value)
 }
@@ -353,10 +352,7 @@ impl SiteReader<'_> {
         for mut part in card.sections("criteria")? {
             if criteria.len() == SCORECARD_CRITERIA {
                 let next = format!("use at most {SCORECARD_CRITERIA}");
-                return Err(
-                    OperatorError::new(code::SITE_VALUE, "too many criteria", next)
-                        .at(part.location()),
-                );
+                return Err(value_error("too many criteria", next, part.location()));
             }
             let mut criterion = Criterion::default();
             fill(&[CRITERION], self, &mut part, &mut criterion)?;
@@ -370,12 +366,11 @@ impl SiteReader<'_> {
         }
         if criteria.iter().all(|one| one.weight == 0) {
             let next = "add a criterion with a `weight` above 0";
-            return Err(OperatorError::new(
-                code::SITE_VALUE,
+            return Err(value_error(
                 "the scorecard has no weighted criteria",
                 next,
-            )
-            .at(card.location()));
+                card.location(),
+            ));
         }
         Ok(criteria)
     }
@@ -404,12 +399,11 @@ impl SiteReader<'_> {
                 "queue {queue} does not belong to the client of scorecard {}",
                 rule.scorecard
             );
-            return Err(OperatorError::new(
-                code::SITE_VALUE,
+            return Err(value_error(
                 what,
                 "remove the queue, or use a shared scorecard",
-            )
-            .at(part.location()));
+                part.location(),
+            ));
         }
         let replaced = site.quality.sampling.insert(name.value.clone(), rule);
         replaced.map_or(Ok(()), |_| Err(duplicate("sampling rule", &name)))

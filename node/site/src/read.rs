@@ -19,7 +19,7 @@ use super::keys::{ExtensionKey, GlobalKey, NumberKey, check, fill};
 use super::mistakes::{ErrorCollector, SiteErrors};
 pub(super) use super::naming::{
     check_name, check_reference, duplicate, expand_names, invalid_value, normalize_number,
-    parse_value, read_label, read_name, validate_name,
+    parse_value, read_label, read_name, validate_name, value_error,
 };
 use super::whole::{LISTENING, digest_algorithms, domain, service_addresses};
 use super::{
@@ -493,7 +493,7 @@ fn several<'d, 't>(
     if parts.len() > limits::ENTRIES_MAX {
         let what = format!("too many [[{key}]] sections ({})", parts.len());
         let next = format!("use at most {}", limits::ENTRIES_MAX);
-        return Err(OperatorError::new(code::SITE_VALUE, what, next).at(place));
+        return Err(value_error(what, next, place));
     }
     Ok(parts)
 }
@@ -524,7 +524,7 @@ impl<'a> SiteReader<'a> {
         let missing = |place: String| {
             let what = "`service_addresses` is missing";
             let next = "add [cluster] with service_addresses = [\"192.0.2.10\"]";
-            OperatorError::new(code::SITE_VALUE, what, next).at(place)
+            value_error(what, next, place)
         };
         // The tenant is read all the same, so that the mistakes of both are told.
         let read = match cluster {
@@ -542,7 +542,7 @@ impl<'a> SiteReader<'a> {
         self.noted.add_section_result("cluster", None, read);
         let mut tenant = tenant.ok_or_else(|| {
             let next = "add [tenant] with name and domain";
-            OperatorError::new(code::SITE_VALUE, "[tenant] is missing", next).at(place.to_owned())
+            value_error("[tenant] is missing", next, place.to_owned())
         })?;
         let read = fill(tables::TENANT, self, &mut tenant, &mut site);
         // Trunks ask for it. They must not complain because of another mistake here.
@@ -685,9 +685,7 @@ impl<'a> SiteReader<'a> {
         let cost = part.text("cost_per_minute")?;
         let cost = cost.as_ref().map(limit::parse_money).transpose()?;
         let client = part.text("client")?;
-        let place = part
-            .key_location("number")
-            .unwrap_or_else(|| part.location());
+        let place = part.location_of("number");
         for (number, target) in numbers.into_iter().zip(targets) {
             let mut own = NumberSpec {
                 target,

@@ -2,10 +2,10 @@
 
 use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::site::{QueueSpec, Site};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 
 use super::keys::{AgentKey, GlobalKey, NumberKey, QueueKey};
-use super::read::Part;
+use super::read::{Part, value_error};
 use super::treatment::parse_dtmf;
 use super::words;
 use crate::limits;
@@ -89,8 +89,8 @@ pub(super) fn check(
         return Ok(());
     };
     let what = format!("`{name}` conflicts with the tenant's `recording_refuse_key`");
-    let place = part.key_location(name).unwrap_or_else(|| part.location());
-    Err(OperatorError::new(code::SITE_VALUE, what, "use different digits").at(place))
+    let place = part.location_of(name);
+    Err(value_error(what, "use different digits", place))
 }
 
 #[cfg(test)]

@@ -6,7 +6,9 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::mail_server;
 
 use super::keys::{SiteKey, fill};
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, validate_name};
+use super::read::{
+    Part, SiteReader, duplicate, invalid_value, read_name, validate_name, value_error,
+};
 use super::words;
 use crate::limits;
 
@@ -109,12 +111,12 @@ impl SiteReader<'_> {
         if spec.folder.is_none() && spec.email.is_empty() {
             let what = format!("report {} has no destination", name.value);
             let next = "add folder = \"reports\" or email = [\"boss@example.com\"]";
-            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(name.place));
+            return Err(value_error(what, next, name.place));
         }
         if spec.client.is_some() && matches!(spec.of, ReportOf::Team | ReportOf::Tenant) {
             let what = "team and tenant statistics cannot be filtered by client";
             let next = "set of = \"client\", or remove `client`";
-            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(name.place));
+            return Err(value_error(what, next, name.place));
         }
         if spec.of == ReportOf::Statement {
             self.statement(&part, &mut spec)?;
@@ -124,9 +126,7 @@ impl SiteReader<'_> {
         let reports = &mut self.read.site.reports;
         if reports.len() >= limits::REPORTS_MAX {
             let next = format!("use at most {}", limits::REPORTS_MAX);
-            return Err(
-                OperatorError::new(code::SITE_VALUE, "too many reports", next).at(name.place),
-            );
+            return Err(value_error("too many reports", next, name.place));
         }
         let known = reports.insert(ReportName::from(name.value.as_str()), spec);
         known.map_or(Ok(()), |_| Err(duplicate("report", &name)))
@@ -170,9 +170,7 @@ impl SiteReader<'_> {
 
 /// Completes an HTML report. Without `by` it is stored as `whole`, and its period decides the interval.
 fn html(part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
-    let fault = |what: &str, next: &str| {
-        Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()))
-    };
+    let fault = |what: &str, next: &str| Err(value_error(what, next, part.location()));
     if ["of", "shows"]
         .iter()
         .any(|key| part.key_location(key).is_some())

@@ -3,12 +3,13 @@
 use strowger_core::ids::GroupName;
 use strowger_core::limits::RING_GROUP_MEMBERS;
 use strowger_core::site::{NumberSpec, RingGroupSpec, Target, find_group_loop};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
 use super::read::{
     Part, SiteReader, check_reference, duplicate, expand_names, normalize_number, read_name,
+    value_error,
 };
 use super::words;
 
@@ -48,9 +49,7 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
                 if group.members.len() > RING_GROUP_MEMBERS {
                     let what = format!("a ring group has more than {RING_GROUP_MEMBERS} members");
                     let next = "use a queue instead";
-                    return Err(
-                        OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone())
-                    );
+                    return Err(value_error(what, next, &text.place));
                 }
             }
             Ok(())
@@ -123,7 +122,7 @@ impl SiteReader<'_> {
         let mut groups = self.groups.iter();
         let place = groups.find(|group| Some(&*group.value) == names.first().copied());
         let place = place.map(|group| group.place.clone());
-        Err(OperatorError::new(code::SITE_VALUE, what, next).at(place.unwrap_or_default()))
+        Err(value_error(what, next, place.unwrap_or_default()))
     }
 }
 

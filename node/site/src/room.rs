@@ -7,7 +7,7 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
-use super::read::{Part, SiteReader, duplicate, invalid_value, normalize_number};
+use super::read::{Part, SiteReader, duplicate, invalid_value, normalize_number, value_error};
 use super::{emergency, import, slips, words};
 use crate::limits;
 
@@ -109,12 +109,10 @@ impl SiteReader<'_> {
             // A caller whom the button of a phone brings there does not know it.
             let what = "a `personal` room cannot have a `pin`";
             let next = "remove one of the two; only the room's owner can add participants";
-            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(place));
+            return Err(value_error(what, next, place));
         }
         let number = normalize_number(part.required("number")?)?;
-        let place = part
-            .key_location("numbers")
-            .unwrap_or_else(|| part.location());
+        let place = part.location_of("numbers");
         let others = spec.numbers.iter().map(|value| Located {
             value: value.clone(),
             place: place.clone(),

@@ -12,7 +12,7 @@ use strowger_platform::toml_reader::{Located, nearest};
 use strowger_speech::tts::{Utterance, is_valid_voice_name};
 
 use super::keys::GlobalKey;
-use super::read::{SiteReader, check_name, invalid_value};
+use super::read::{SiteReader, check_name, invalid_value, value_error};
 use super::sound::check_total_size;
 use super::words;
 use crate::limits;
@@ -153,7 +153,7 @@ impl SiteReader<'_> {
         if text.contains(['{', '}']) {
             let what = "variables are only allowed in IVR menu and flow prompts";
             let next = "remove the braces, or route the number to a [[menu]] or [[flow]]";
-            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(place));
+            return Err(value_error(what, next, place));
         }
         let utterance = Utterance::new(self.voice.as_deref(), text);
         self.synthesize(&utterance, place)
@@ -161,9 +161,7 @@ impl SiteReader<'_> {
 
     /// A text of a menu or flow.
     pub(super) fn tts_prompt(&mut self, text: &Located<String>) -> Result<Prompt, OperatorError> {
-        let fault = |(what, next): (String, String)| {
-            OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone())
-        };
+        let fault = |(what, next): (String, String)| value_error(what, next, &text.place);
         check_length(&text.value, &text.place)?;
         let whole = Utterance::new(self.voice.as_deref(), &text.value);
         let language = whole.language();
@@ -233,7 +231,7 @@ fn check_length(text: &str, place: &str) -> Result<(), OperatorError> {
         "TTS text contains no words"
     };
     let next = format!("use a sentence of at most {most} characters");
-    Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
+    Err(value_error(what, next, place))
 }
 
 /// The values that menus and flows say, each with its menu or flow.

@@ -8,8 +8,10 @@ use std::collections::BTreeSet;
 
 use strowger_core::call::data::is_private;
 use strowger_core::ivr::flow::lookup::{CALLER, placeholders};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
+
+use crate::naming::value_error;
 
 /// The built-in placeholders. They take precedence over variables of the call data.
 pub const NAMES: [&str; 6] = ["number", "call", "customer", "queue", "agent", "to"];
@@ -65,7 +67,7 @@ pub(crate) fn check_placeholders(
                 url.value
             );
             let next = format!("use one of {}", known.join(", "));
-            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(url.place.clone()));
+            return Err(value_error(what, next, &url.place));
         }
     }
     Ok(())

@@ -25,6 +25,7 @@ use self::values::{steps, variables_set, variables_used};
 use super::keys::{SiteKey, fill};
 use super::read::{
     Part, SiteReader, check_reference, duplicate, invalid_value, name_of, read_name, validate_name,
+    value_error,
 };
 use super::{say, secret, words};
 use crate::{limits, screen_pop_url};
@@ -483,9 +484,7 @@ fn is_question(part: &Part<'_, '_>) -> bool {
 
 /// Checks that a step does one thing, and has the keys for that.
 fn check_kind(part: &Part<'_, '_>) -> Result<(), OperatorError> {
-    let fault = |what: String, next: String, place: String| {
-        Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
-    };
+    let fault = |what: String, next: String, place: String| Err(value_error(what, next, place));
     let mut kinds = KINDS.iter();
     let kind = kinds.find(|kind| part.key_location(kind.name).is_some());
     let Some(Kind { name: own, .. }) = kind else {
@@ -598,7 +597,7 @@ fn any_digits(
         _ => {
             let what = "an input step requires `digits` and `into`, or `secret` and `is`";
             let next = "set digits = \"6-10\", into = \"order\"";
-            Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()))
+            Err(value_error(what, next, part.location()))
         }
     }
 }
@@ -756,10 +755,7 @@ impl SiteReader<'_> {
         match part.key_location("keys") {
             Some(place) if keys.is_empty() => {
                 let next = "add an entry to `keys`, or use a [[flow]] instead";
-                Err(
-                    OperatorError::new(code::SITE_VALUE, "an IVR menu has no options", next)
-                        .at(place),
-                )
+                Err(value_error("an IVR menu has no options", next, place))
             }
             _ => Ok(keys),
         }
@@ -768,9 +764,7 @@ impl SiteReader<'_> {
     /// Reads `steps` of a flow.
     fn flow_steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<FlowStep>, OperatorError> {
         let flow = part.peek("name").unwrap_or_default();
-        let fault = |what: String, next: &str, place: String| {
-            Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
-        };
+        let fault = |what: String, next: &str, place: String| Err(value_error(what, next, place));
         let parts = part.sections("steps")?;
         if parts.len() > limits::FLOW_STEPS_MAX {
             let next = format!("use at most {}", limits::FLOW_STEPS_MAX);
@@ -833,9 +827,7 @@ impl SiteReader<'_> {
                 Target::Script(script) => Some(place(script)),
                 _ => None,
             });
-            return Err(
-                OperatorError::new(code::SITE_VALUE, what, next).at(first.unwrap_or_default())
-            );
+            return Err(value_error(what, next, first.unwrap_or_default()));
         }
         if site.scripts().count() < self.scripts.len() {
             // Values of those that could not be read are unknown.
@@ -844,7 +836,7 @@ impl SiteReader<'_> {
         if let Some((script, name)) = record::find_spoken_recording_id(site) {
             let what = format!("{script} cannot speak `{name}`, which is a recording");
             let next = "use `again` to offer playback";
-            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(place(&script)));
+            return Err(value_error(what, next, place(&script)));
         }
         let set = steps(site).flat_map(|(_, step)| variables_set(site, step));
         let mut set: BTreeSet<&str> = set.chain([CALLER]).collect();
@@ -852,9 +844,7 @@ impl SiteReader<'_> {
             let next = format!("use at most {}", limits::VALUES_MAX);
             let what = format!("the flows set {} different variables", set.len());
             let last = self.scripts.last().map(|one| one.place.clone());
-            return Err(
-                OperatorError::new(code::SITE_VALUE, what, next).at(last.unwrap_or_default())
-            );
+            return Err(value_error(what, next, last.unwrap_or_default()));
         }
         set.extend(FROM_CARRIER);
         set.extend(

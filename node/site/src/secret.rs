@@ -11,7 +11,9 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
-use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
+use super::read::{
+    Part, SiteReader, check_reference, duplicate, invalid_value, read_name, value_error,
+};
 use super::script::parse_digit_range;
 use super::{codes, look_up, words};
 use crate::limits;
@@ -199,7 +201,7 @@ pub(super) fn secret_code(
     let Some(code) = code.filter(|_| is_alone) else {
         let what = "secure input is never stored: it can only be compared with `is` or looked up";
         let next = "set is = \"4711\" alone, or digits = \"4\" and look_up = \"pins\"";
-        return Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()));
+        return Err(value_error(what, next, part.location()));
     };
     let fits = (1..=CODE_LENGTH_MAX).contains(&code.value.len());
     if fits && code.value.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -226,7 +228,7 @@ impl StepCheck {
         if !has_digits {
             let what = "the lookup key does not include the secure input";
             let fault = OperatorError::new(code::SITE_VALUE, what, "include {digits} in the key");
-            return Err(fault.at(part.key_location("key").unwrap_or_else(|| part.location())));
+            return Err(fault.at(part.location_of("key")));
         }
         let check = SecureDtmfCheck {
             least: self.digits.0,
@@ -252,7 +254,7 @@ pub(super) fn reject_check_keys(part: &Part<'_, '_>) -> Result<(), OperatorError
     };
     let what = format!("`{key}` does not apply to this input step");
     let next = "move it to a separate step, or use only secret = true and `digits`";
-    Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
+    Err(value_error(what, next, place))
 }
 
 /// Refuses secret digits with which nothing would be done.
@@ -262,7 +264,7 @@ fn is_checked(check: &SecureDtmfCheck, part: &Part<'_, '_>) -> Result<(), Operat
     }
     let what = "secure DTMF capture has no validation";
     let next = "add look_up = \"cards\" or check_digit = true";
-    Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()))
+    Err(value_error(what, next, part.location()))
 }
 
 /// Secret digits as the list of changes shows them.
@@ -299,10 +301,8 @@ pub(super) fn require_secure_lookup(
     }
     let what = "secure input would be sent to this lookup unencrypted";
     let next = "use https in its `url`, or add `ca_file` to its `line`";
-    let place = part
-        .key_location("look_up")
-        .unwrap_or_else(|| part.location());
-    Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
+    let place = part.location_of("look_up");
+    Err(value_error(what, next, place))
 }
 
 impl SiteReader<'_> {
@@ -336,8 +336,8 @@ impl SiteReader<'_> {
             Some((other, code)) => {
                 let what = format!("in-call feature code {own} conflicts with {code} ({other})");
                 let next = "change one so that no code is a prefix of another";
-                let place = part.key_location("code").unwrap_or_else(|| part.location());
-                Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
+                let place = part.location_of("code");
+                Err(value_error(what, next, place))
             }
             None => Ok(()),
         }

@@ -11,7 +11,7 @@ use strowger_sip::transport::Protocol;
 
 use super::keys::{ExtensionKey, GlobalKey, TrunkKey, one_of};
 use super::look_up::{ca_fingerprint, certificates};
-use super::read::{Part, invalid_value};
+use super::read::{Part, invalid_value, value_error};
 use super::words;
 use crate::limits;
 
@@ -139,7 +139,7 @@ pub(super) fn check_trunk(part: &Part<'_, '_>, spec: &TrunkSpec) -> Result<(), O
                 .key_location(key)
                 .or_else(|| part.key_location("secure"));
             let place = place.unwrap_or_else(|| part.location());
-            Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
+            Err(value_error(what, next, place))
         }
     }
 }

@@ -6,14 +6,14 @@ use strowger_core::ids::AccountId;
 use strowger_core::ivr::flow::lookup::placeholders;
 use strowger_core::limits::SMS_CHARACTERS;
 use strowger_core::site::{AccountSpec, SmsProtocol, SmsSpec};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::account::AccountKey;
 use super::credential::single_line;
 use super::keys::one_of;
 use super::look_up::{ca_fingerprint, certificates};
-use super::read::{Part, SiteReader, check_reference, invalid_value};
+use super::read::{Part, SiteReader, check_reference, invalid_value, value_error};
 use super::webhook::{check_url, rejection_reason};
 use super::words;
 
@@ -249,12 +249,7 @@ fn check_keys(protocol: SmsProtocol, part: &mut Part<'_, '_>) -> Result<(), Oper
                 "`{key}` does not apply to protocol \"{}\"",
                 protocol.as_str()
             );
-            return Err(OperatorError::new(
-                code::SITE_VALUE,
-                what,
-                "remove it, or change `protocol`",
-            )
-            .at(place));
+            return Err(value_error(what, "remove it, or change `protocol`", place));
         }
     }
     part.required(if is_http { "request" } else { "user" })
@@ -290,12 +285,11 @@ fn endpoint(spec: &AccountSpec, part: &mut Part<'_, '_>) -> Result<String, Opera
     } else {
         check_url(&url)?;
         if let Some((what, _)) = rejection_reason(&url.value, sms.inside) {
-            return Err(OperatorError::new(
-                code::SITE_VALUE,
+            return Err(value_error(
                 what,
                 "use a public https URL, or add inside = true",
-            )
-            .at(url.place));
+                url.place,
+            ));
         }
     }
     Ok(url.value)

@@ -7,11 +7,11 @@ use ipnet::IpNet;
 use strowger_core::ids::Extension;
 use strowger_core::site::{NatSpec, Site, TrunkSpec};
 use strowger_core::state::State;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::TrunkKey;
-use super::read::{Part, invalid_value};
+use super::read::{Part, invalid_value, value_error};
 use super::{range, words};
 
 /// The longest prefixes of public networks that count as wide, IPv4 and IPv6: more than 256 addresses, and more
@@ -52,10 +52,8 @@ pub(super) fn check(part: &mut Part<'_, '_>, trunk: &TrunkSpec) -> Result<(), Op
     );
     let next = "restrict `sources` to the peer's addresses, or remove `may_dial_out`; to accept the risk, \
      add anybody_may_dial_out = true";
-    let place = part
-        .key_location("sources")
-        .unwrap_or_else(|| part.location());
-    Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
+    let place = part.location_of("sources");
+    Err(value_error(what, next, place))
 }
 
 /// True for a public network with many addresses.

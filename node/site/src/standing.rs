@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use strowger_core::crm::formula::{self, Formula, FormulaSchema, Type};
 use strowger_core::crm::segmentation::{BaseSchema, SEGMENTS};
 use strowger_core::site::{SegmentSpec, Site, TierSpec, ValueForm, ValueSpec};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
 use super::kinds::{display_text, identifier, title};
-use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
+use super::read::{
+    Part, SiteReader, check_reference, duplicate, invalid_value, read_name, value_error,
+};
 use super::words;
 use crate::limits;
 
@@ -210,7 +212,7 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
 /// A fault in the formula that stands at `key`.
 fn told(key: &str, fault: formula::FormulaError, text: &Located<String>) -> OperatorError {
     let what = format!("`{key}`, character {}: {}", fault.at, fault.what);
-    OperatorError::new(code::SITE_VALUE, what, fault.next).at(text.place.clone())
+    value_error(what, fault.next, &text.place)
 }
 
 /// The form of what a formula gives. If it has a fault that was told already, any will do.
@@ -230,7 +232,7 @@ fn form(
             let next = "use a condition, such as tags contains \"pets\"";
             ("`formula` must not return a list", next)
         };
-        OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone())
+        value_error(what, next, &text.place)
     })
 }
 
@@ -240,10 +242,7 @@ fn few(count: usize, most: usize, what: &str, name: &Located<String>) -> Result<
         return Ok(());
     }
     let next = format!("use at most {most}");
-    Err(
-        OperatorError::new(code::SITE_VALUE, format!("too many {what}"), next)
-            .at(name.place.clone()),
-    )
+    Err(value_error(format!("too many {what}"), next, &name.place))
 }
 
 impl SiteReader<'_> {

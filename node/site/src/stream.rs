@@ -6,13 +6,15 @@ use axum::http::Uri;
 use strowger_core::call::data::FROM_CARRIER;
 use strowger_core::ivr::flow::lookup::CALLER;
 use strowger_core::site::{FlowStep, RecordRule, Site, StreamSpec};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::credential::single_line;
 use super::keys::{SiteKey, fill};
 use super::look_up::{ca_fingerprint, certificates, is_cleartext};
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, validate_name};
+use super::read::{
+    Part, SiteReader, duplicate, invalid_value, read_name, validate_name, value_error,
+};
 use super::words;
 use crate::limits;
 
@@ -198,12 +200,11 @@ fn check_room(count: usize, max: usize, name: &Located<String>) -> Result<(), Op
     if count < max {
         return Ok(());
     }
-    Err(OperatorError::new(
-        code::SITE_VALUE,
+    Err(value_error(
         "too many entries",
         format!("use at most {max}"),
-    )
-    .at(name.place.clone()))
+        &name.place,
+    ))
 }
 
 fn insert(
@@ -217,12 +218,11 @@ fn insert(
         .key_location("ca_file")
         .filter(|_| spec.url.starts_with("ws:"))
     {
-        return Err(OperatorError::new(
-            code::SITE_VALUE,
+        return Err(value_error(
             "`ca_file` requires TLS",
             "use a wss URL",
-        )
-        .at(place));
+            place,
+        ));
     }
     check_room(all.len(), limits::STREAMS_MAX, &name)?;
     all.insert(name.value.clone(), spec)
@@ -247,7 +247,7 @@ impl SiteReader<'_> {
             .filter(|_| spec.queues.is_empty())
         {
             let next = "list a queue, or remove the key to stream all recorded calls";
-            return Err(OperatorError::new(code::SITE_VALUE, "`queues` is empty", next).at(place));
+            return Err(value_error("`queues` is empty", next, place));
         }
         insert(&mut self.read.site.streams, "stream", spec, part)
     }

@@ -1,10 +1,10 @@
 //! `[[training]]`: the scripts of training calls.
 
 use strowger_core::site::ScenarioSpec;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 
 use super::keys::{SiteKey, fill};
-use super::read::{Part, SiteReader, duplicate, read_name};
+use super::read::{Part, SiteReader, duplicate, read_name, value_error};
 use super::words;
 
 /// More turns would not fit into the maximum duration of a training call.
@@ -76,12 +76,11 @@ impl SiteReader<'_> {
                 name.value,
                 spec.turns.len()
             );
-            return Err(OperatorError::new(
-                code::SITE_VALUE,
+            return Err(value_error(
                 what,
                 format!("list 1 to {TURNS_MAX}"),
-            )
-            .at(name.place));
+                name.place,
+            ));
         }
         let known = self.read.site.training.insert(name.value.clone(), spec);
         known.map_or(Ok(()), |_| Err(duplicate("training scenario", &name)))

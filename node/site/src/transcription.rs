@@ -6,13 +6,13 @@ use strowger_core::ids::QueueName;
 use strowger_core::site::{KeywordSpec, TranscriptionSpec};
 use strowger_core::transcript::Speaker;
 use strowger_core::transcript::text::Phrase;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::credential::single_line;
 use super::keys::{SiteKey, fill, one_of};
 use super::look_up::{ca_fingerprint, certificates, is_cleartext};
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, value_error};
 use super::webhook::{check_url, rejection_reason};
 use super::words;
 
@@ -213,23 +213,21 @@ impl SiteReader<'_> {
         let mut spec = TranscriptionSpec::default();
         fill(&[TRANSCRIPTION], self, &mut part, &mut spec)?;
         let name = read_name(&mut part, "name")?;
-        let url = part.key_location("url").unwrap_or_else(|| part.location());
+        let url = part.location_of("url");
         if let Some((what, _)) = rejection_reason(&spec.url, spec.inside) {
-            return Err(OperatorError::new(
-                code::SITE_VALUE,
+            return Err(value_error(
                 what,
                 "use a public https URL, or add inside = true",
-            )
-            .at(url));
+                url,
+            ));
         }
         if let Some(path) = part.text("secret_file")? {
             if is_cleartext(&spec.url) {
-                return Err(OperatorError::new(
-                    code::SITE_VALUE,
+                return Err(value_error(
                     "the API key would be sent unencrypted",
                     "use an https URL",
-                )
-                .at(url));
+                    url,
+                ));
             }
             self.store_secret(TranscriptionSpec::secret(&name.value), &path)?;
             spec.has_secret = true;
@@ -242,10 +240,11 @@ impl SiteReader<'_> {
                 "transcription {} covers the same calls as {other}",
                 name.value
             );
-            return Err(
-                OperatorError::new(code::SITE_VALUE, what, "give them different `queues`")
-                    .at(name.place),
-            );
+            return Err(value_error(
+                what,
+                "give them different `queues`",
+                name.place,
+            ));
         }
         all.insert(name.value.clone(), spec)
             .map_or(Ok(()), |_| Err(duplicate("transcription", &name)))
@@ -272,11 +271,10 @@ impl SiteReader<'_> {
                 .insert(name.value.clone(), spec)
                 .map_or(Ok(()), |_| Err(duplicate("keyword rule", &name)));
         };
-        Err(OperatorError::new(
-            code::SITE_VALUE,
+        Err(value_error(
             format!("keyword rule {} {what}", name.value),
             next,
-        )
-        .at(name.place))
+            name.place,
+        ))
     }
 }

@@ -9,7 +9,7 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::keys::QueueKey;
-use super::read::{Part, SiteReader, invalid_value};
+use super::read::{Part, SiteReader, invalid_value, value_error};
 use super::words;
 
 /// The treatment of waiting callers, and the ways out.
@@ -225,8 +225,8 @@ fn callback(queue: &mut QueueSpec) -> &mut Callback {
 pub(super) fn check(queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let treatment = &queue.treatment;
     let fault = |key: &str, what: &str, next: &str| {
-        let place = part.key_location(key).unwrap_or_else(|| part.location());
-        Err(OperatorError::new(code::SITE_VALUE, what, next).at(place))
+        let place = part.location_of(key);
+        Err(value_error(what, next, place))
     };
     let told = treatment.position || treatment.expected_wait;
     let offered =

@@ -10,7 +10,9 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{RouteKey, TrunkKey, fill, one_of};
-use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
+use super::read::{
+    Part, SiteReader, check_reference, duplicate, invalid_value, read_name, value_error,
+};
 use super::{carrier, secure, slips, sources, tables, words};
 use crate::limits;
 
@@ -204,9 +206,7 @@ impl SiteReader<'_> {
         if spec.trunks.is_empty() {
             let next = "set trunk = \"NAME\" or trunks = [\"NAME\", \"NAME\"]";
             let fault = OperatorError::new(code::SITE_VALUE, "the route has no trunk", next);
-            return Err(fault.at(part
-                .key_location("trunks")
-                .unwrap_or_else(|| part.location())));
+            return Err(fault.at(part.location_of("trunks")));
         }
         let prefix = part.required("prefix")?;
         let routes = &mut self.read.site.routes;
@@ -234,7 +234,7 @@ impl SiteReader<'_> {
         if emergency_service(site, number).is_some() {
             let what = format!("{number} is an emergency number and cannot be a target");
             let next = "remove it: extensions can dial it directly";
-            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone()));
+            return Err(value_error(what, next, &text.place));
         }
         routable_number(site, number)
             .map(Target::Outside)
@@ -259,7 +259,7 @@ impl SiteReader<'_> {
                 let what =
                     format!("trunk {name} cannot place outbound calls: it has no `destinations`");
                 let next = "add destinations = [\"sip:HOST\"] to the trunk, or remove the trunk from the route";
-                return Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone()));
+                return Err(value_error(what, next, &text.place));
             }
             Ok(name)
         })?;

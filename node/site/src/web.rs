@@ -2,13 +2,13 @@
 
 use rustls::pki_types::DnsName;
 use strowger_core::site::{TurnSpec, Web};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::credential::single_line;
 use super::keys::{SiteKey, fill};
 use super::look_up::check_address;
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, value_error};
 use super::words;
 use crate::limits;
 
@@ -133,12 +133,11 @@ impl SiteReader<'_> {
                 "list at least one per server, and at most {} in all",
                 limits::TURN_URLS_MAX
             );
-            return Err(OperatorError::new(
-                code::SITE_VALUE,
+            return Err(value_error(
                 "invalid number of TURN `urls`",
                 next,
-            )
-            .at(name.place));
+                name.place,
+            ));
         }
         self.store_secret(
             TurnSpec::secret(&name.value),

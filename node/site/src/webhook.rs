@@ -12,7 +12,7 @@ use strowger_platform::toml_reader::Located;
 use super::carrier::parse_password;
 use super::keys::{SiteKey, fill};
 use super::look_up::{ca_fingerprint, certificates};
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, value_error};
 use super::words;
 use crate::limits;
 
@@ -151,10 +151,8 @@ impl SiteReader<'_> {
         let mut spec = WebhookSpec::default();
         fill(&[WEBHOOK], self, &mut part, &mut spec)?;
         let name = read_name(&mut part, "name")?;
-        let place = part.key_location("url").unwrap_or_else(|| part.location());
-        let fault = |what: &str, next: &str| {
-            Err(OperatorError::new(code::SITE_VALUE, what, next).at(place.clone()))
-        };
+        let place = part.location_of("url");
+        let fault = |what: &str, next: &str| Err(value_error(what, next, place.clone()));
         if let Some((what, next)) = rejection_reason(&spec.url, spec.inside) {
             return fault(what, next);
         }

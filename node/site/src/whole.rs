@@ -4,11 +4,11 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use strowger_core::site::{DigestAlgorithm, Site};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{GlobalKey, one_of};
-use super::read::{duplicate, invalid_value, parse_value};
+use super::read::{duplicate, invalid_value, parse_value, value_error};
 
 pub(super) const LISTENING: GlobalKey = GlobalKey::enumeration(
     "listening",
@@ -28,7 +28,7 @@ pub(super) fn service_addresses(texts: &[Located<String>]) -> Result<Vec<IpAddr>
         if let Some(why) = unusable_reason(address) {
             let what = format!("{address} cannot be a service address: {why}");
             let next = "use an unassigned IP address in the nodes' network";
-            return Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone()));
+            return Err(value_error(what, next, &text.place));
         }
         addresses.push(address);
     }
@@ -38,7 +38,7 @@ pub(super) fn service_addresses(texts: &[Located<String>]) -> Result<Vec<IpAddr>
     if let Some((address, text)) = six.nth(four).filter(|_| four > 0) {
         let what = format!("{address} has no IPv4 address to pair with");
         let next = "list an IPv4 address for each IPv6 address, or only IPv6 addresses";
-        return Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place.clone()));
+        return Err(value_error(what, next, &text.place));
     }
     Ok(addresses)
 }

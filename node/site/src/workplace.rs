@@ -9,13 +9,13 @@ use strowger_core::site::{
     AgentScriptChoice, AgentScriptSpec, AgentScriptStep, FaqEntry, FaqFile, OutcomeRule,
 };
 use strowger_dialplan::numbering;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 use strowger_table::{Error, Field, Row, Schema, Table};
 
 use super::keys::{NameKey, QueueKey, SiteKey, check, fill, one_of};
 use super::read::{
-    Part, SiteReader, check_reference, duplicate, invalid_value, read_label, read_name,
+    Part, SiteReader, check_reference, duplicate, invalid_value, read_label, read_name, value_error,
 };
 use super::sheet::Sheet;
 use super::{ParsedSite, words};
@@ -211,7 +211,7 @@ pub(super) fn page_url(text: Located<String>) -> Result<String, OperatorError> {
     };
     let what = format!("screen pop URL \"{}\" {why}", text.value);
     let next = "use a URL such as https://crm.example/?phone={number}";
-    Err(OperatorError::new(code::SITE_VALUE, what, next).at(text.place))
+    Err(value_error(what, next, text.place))
 }
 
 /// True for an outcome like `complaint/late delivery` below `complaint`.
@@ -226,7 +226,7 @@ fn few(count: usize, most: usize, what: &str, place: String) -> Result<(), Opera
         return Ok(());
     }
     let next = format!("use at most {most}");
-    Err(OperatorError::new(code::SITE_VALUE, format!("{count} {what}"), next).at(place))
+    Err(value_error(format!("{count} {what}"), next, place))
 }
 
 impl SiteReader<'_> {

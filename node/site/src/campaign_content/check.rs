@@ -3,10 +3,10 @@
 use strowger_core::conversation::Medium;
 use strowger_core::ivr::flow::lookup::placeholders;
 use strowger_core::site::{CampaignSpec, DiallingMode, Site};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use crate::read::{Part, SiteReader, check_reference, invalid_value};
+use crate::read::{Part, SiteReader, check_reference, invalid_value, value_error};
 use crate::script::values::{steps, variables_set};
 
 impl SiteReader<'_> {
@@ -54,8 +54,7 @@ pub(super) fn check_variable_value<'n>(
 }
 
 fn invalid(part: &Part<'_, '_>, key: &str, what: String, next: &str) -> OperatorError {
-    OperatorError::new(code::SITE_VALUE, what, next)
-        .at(part.key_location(key).unwrap_or_else(|| part.location()))
+    value_error(what, next, part.location_of(key))
 }
 
 fn applicable(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {

@@ -2,12 +2,13 @@
 
 use strowger_api::SITE_SPOKEN;
 use strowger_core::site::{FlowStep, RecordStep, RecordingOwner, Script, Site, Target};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::super::read::{Part, invalid_value, validate_name};
 use super::super::say;
 use super::{DraftKey, FlowStepDraft, Kind, heard_words, kind};
+use crate::naming::value_error;
 
 /// How long callers may speak unless the site says otherwise, ms.
 pub(super) const SPEAK_MS: u64 = 60_000;
@@ -89,7 +90,7 @@ pub(super) fn build_step(
     let (1, Some(prompt), Some(into)) = (questions.count(), draft.prompt, draft.record) else {
         let what = "a step with `record` requires exactly one prompt";
         let next = "add ask = \"Please say your name after the tone.\"";
-        return Err(OperatorError::new(code::SITE_VALUE, what, next).at(part.location()));
+        return Err(value_error(what, next, part.location()));
     };
     Ok(FlowStep::Record(RecordStep {
         prompt,
