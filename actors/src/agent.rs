@@ -167,11 +167,7 @@ async fn dial(context: Arc<ActorContext>, agent: TenantKey<AgentId>, changed: Ar
             campaign: None,
             is_paced: true,
         };
-        let command = Command::Crm {
-            id: String::new(),
-            tenant: agent.0.clone(),
-            change: CrmChange::Task(next),
-        };
+        let command = Command::crm(agent.0.clone(), CrmChange::Task(next));
         let reply = context.commands.propose(&command, limits::PROPOSE).await;
         drop(permit);
         sleep(DIAL_INTERVAL).await;

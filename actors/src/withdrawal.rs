@@ -50,10 +50,8 @@ impl Withdrawal {
             }
         };
         info!(%call, "withdrawing a call that was rejected before it was committed");
-        let ended = [outbox::TimedObservation::now(Observation::leg_ended(
-            leg,
-            Cause::FAILURE,
-        ))];
+        let failed = Observation::leg_ended(leg, Cause::FAILURE);
+        let ended = [outbox::TimedObservation::now(failed)];
         let is_awaiting_ack = !self.refusal_known.load(Ordering::Acquire);
         let began = tokio::time::Instant::now();
         loop {

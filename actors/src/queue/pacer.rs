@@ -190,11 +190,7 @@ impl Pacer {
     }
 
     async fn propose(&self, context: &ActorContext, change: TaskChange) -> Option<Reply> {
-        let command = Command::Crm {
-            id: String::new(),
-            tenant: self.campaign.0.clone(),
-            change: CrmChange::Task(change),
-        };
+        let command = Command::crm(self.campaign.0.clone(), CrmChange::Task(change));
         context
             .commands
             .propose(&command, limits::PROPOSE)

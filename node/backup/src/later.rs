@@ -297,10 +297,6 @@ impl CarryOver {
     }
 
     pub(crate) fn add_change(&mut self, tenant: &TenantId, change: CrmChange) {
-        self.commands.push(Command::Crm {
-            id: String::new(),
-            tenant: tenant.clone(),
-            change,
-        });
+        self.commands.push(Command::crm(tenant.clone(), change));
     }
 }

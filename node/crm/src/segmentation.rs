@@ -168,14 +168,13 @@ impl Sorter<'_> {
     }
 
     fn commit(&self, step: SegmentationStep) -> Result<(), Left> {
-        let command = Command::Crm {
-            id: String::new(),
-            tenant: self.site.tenant.clone(),
-            change: CrmChange::Sort {
+        let command = Command::crm(
+            self.site.tenant.clone(),
+            CrmChange::Sort {
                 site_version: self.version,
                 step,
             },
-        };
+        );
         let committing = async {
             let _turn = self.context.imports.acquire().await;
             let begun = Instant::now();

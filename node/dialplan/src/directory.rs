@@ -67,10 +67,7 @@ impl Directory {
         let dialled = &ended(site, dialled);
         match site.codes.parse_forward(&dialled.text) {
             Some((_, code, number)) if !number.is_empty() => {
-                let to = Subscriber {
-                    text: number.to_owned(),
-                    in_context: None,
-                };
+                let to = Subscriber::without_context(number.to_owned());
                 format!("{code}{}", self.number(site, &to))
             }
             _ => self.number(site, dialled),

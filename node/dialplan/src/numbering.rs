@@ -33,6 +33,14 @@ pub struct Subscriber {
 }
 
 impl Subscriber {
+    /// A number without a `phone-context`.
+    pub fn without_context(text: String) -> Self {
+        Self {
+            text,
+            in_context: None,
+        }
+    }
+
     /// Reads the user part of a URI; `None` if there is none.
     pub fn from_uri(uri: &Uri) -> Option<Self> {
         let user = uri.user.as_deref().filter(|user| !user.is_empty())?;

@@ -97,11 +97,7 @@ async fn propose(
         found,
         next,
     };
-    let command = Command::Crm {
-        id: String::new(),
-        tenant: row.tenant.clone(),
-        change: CrmChange::EraseOn(portion),
-    };
+    let command = Command::crm(row.tenant.clone(), CrmChange::EraseOn(portion));
     let proposing = context.commands.propose(&command, limits::COMMIT_DEADLINE);
     match proposing.await {
         // Asked again at once, it would be refused again, and each time that is an entry of the log.

@@ -38,11 +38,7 @@ fn sites(context: &NodeContext) -> Vec<Arc<Site>> {
 }
 
 async fn propose(context: &NodeContext, tenant: &TenantId, change: TaskChange) -> Option<Reply> {
-    let command = Command::Crm {
-        id: String::new(),
-        tenant: tenant.clone(),
-        change: CrmChange::Task(change),
-    };
+    let command = Command::crm(tenant.clone(), CrmChange::Task(change));
     let reply = context
         .commands
         .propose(&command, limits::COMMIT_DEADLINE)

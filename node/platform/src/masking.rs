@@ -100,7 +100,7 @@ impl Mask {
 
     /// The mask of a role, as the site says.
     pub fn for_role(state: &State, role: Role) -> Self {
-        let site = state.sites.values().next().map(|row| Arc::clone(&row.site));
+        let site = state.first_site().map(|row| Arc::clone(&row.site));
         let shows = match &site {
             Some(site) => site.privacy.for_role(role),
             None => PrivacyLevel::Full,

@@ -67,6 +67,16 @@ pub struct Located<T> {
     pub place: String,
 }
 
+impl<T> Located<T> {
+    /// Another value at the same position.
+    pub fn with_value<U>(&self, value: U) -> Located<U> {
+        Located {
+            value,
+            place: self.place.clone(),
+        }
+    }
+}
+
 impl<'t> TomlSource<'t> {
     /// A text with its file name and the values that override it.
     pub fn new(

@@ -196,13 +196,9 @@ impl Resolver<'_> {
     }
 
     fn number(&self, text: &str) -> Option<String> {
-        let number = self.directory.resolve_internal(
-            self.site,
-            &Subscriber {
-                text: text.to_owned(),
-                in_context: None,
-            },
-        );
+        let number = self
+            .directory
+            .resolve_internal(self.site, &Subscriber::without_context(text.to_owned()));
         let is_known = self.site.numbers.contains_key(&number)
             || self.site.rooms.contains_key(&number)
             || self

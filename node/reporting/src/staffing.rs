@@ -61,9 +61,7 @@ pub(crate) fn fill_queues(
     let site = context
         .state
         .read()
-        .sites
-        .values()
-        .next()
+        .first_site()
         .map(|row| row.site.clone());
     let Some(site) = site else { return Ok(()) };
     let keyed = list

@@ -14,7 +14,7 @@ use crate::{NodeContext, tenant};
 impl NodeContext {
     /// The active site version.
     pub fn site_row(&self) -> Result<Arc<SiteRow>, ApiError> {
-        let row = self.state.read().sites.values().next().cloned();
+        let row = self.state.read().first_site().cloned();
         row.ok_or_else(|| ApiError::not_found("site configuration; apply a site file first"))
     }
 

@@ -512,10 +512,7 @@ impl SiteReader<'_> {
             value_error(what, next, &text.place)
         })?;
         for skill in rule.names() {
-            self.named.rules.push(Located {
-                value: skill.to_string(),
-                place: text.place.clone(),
-            });
+            self.named.rules.push(text.with_value(skill.to_string()));
         }
         Ok(rule)
     }

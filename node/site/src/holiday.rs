@@ -125,10 +125,7 @@ impl SiteReader<'_> {
         }
         Ok(dates
             .into_iter()
-            .map(|date| Located {
-                value: (date, date),
-                place: file.place.clone(),
-            })
+            .map(|date| file.with_value((date, date)))
             .collect())
     }
 }
@@ -159,10 +156,7 @@ fn range(text: &Located<String>) -> Result<Located<(Date, Date)>, OperatorError>
             "put the earlier date first",
         ));
     }
-    Ok(Located {
-        value: (first, last),
-        place: text.place.clone(),
-    })
+    Ok(text.with_value((first, last)))
 }
 
 #[cfg(test)]

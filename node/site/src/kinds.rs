@@ -178,10 +178,7 @@ pub(super) fn display_text(
 
 fn form(reading: &mut SiteReader<'_>, text: &Located<String>) -> Result<FieldType, OperatorError> {
     if let Some(kind) = text.value.strip_prefix("link:") {
-        reading.named.links.push(Located {
-            value: kind.to_owned(),
-            place: text.place.clone(),
-        });
+        reading.named.links.push(text.with_value(kind.to_owned()));
         return Ok(FieldType::Link(KindName::from(kind)));
     }
     if text.value == "choice" {

@@ -134,10 +134,7 @@ impl SiteReader<'_> {
 
     /// The text of a file in a folder of words. Only `said` may be missing.
     fn word_file(&self, folder: &Located<String>, name: &str) -> Result<String, OperatorError> {
-        let path = Located {
-            value: format!("{}/{name}", folder.value),
-            place: folder.place.clone(),
-        };
+        let path = folder.with_value(format!("{}/{name}", folder.value));
         if name == "said" && !self.attachments.contains_key(&path.value) {
             return Ok(String::new());
         }

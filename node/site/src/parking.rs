@@ -3,7 +3,6 @@
 use strowger_core::ids::Extension;
 use strowger_core::pbx::parking::ParkSpec;
 use strowger_platform::fault::{OperatorError, code};
-use strowger_platform::toml_reader::Located;
 
 use super::emergency;
 use super::keys::{ParkKey, fill};
@@ -31,10 +30,7 @@ impl SiteReader<'_> {
         fill(&[PARK], self, &mut part, &mut spec)?;
         let range = part.required("range")?;
         for value in expand_names(&range)? {
-            let place = Located {
-                value,
-                place: range.place.clone(),
-            };
+            let place = range.with_value(value);
             validate_name(&place)?;
             let site = &mut self.read.site;
             emergency::check_conflict(site, &place)?;

@@ -671,12 +671,9 @@ impl<'a> SiteReader<'a> {
                 !is_written && !is_other && site.room_at(number).is_none()
             });
         }
-        let targets = numbers.iter().map(|number| {
-            self.target(&Located {
-                value: target.value.replace("{id}", number),
-                place: target.place.clone(),
-            })
-        });
+        let targets = numbers
+            .iter()
+            .map(|number| self.target(&target.with_value(target.value.replace("{id}", number))));
         let targets = targets.collect::<Result<Vec<_>, _>>()?;
         let first = targets.first().cloned();
         // Without a number that is left, the other keys are checked all the same.

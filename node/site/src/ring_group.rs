@@ -4,7 +4,6 @@ use strowger_core::ids::GroupName;
 use strowger_core::limits::RING_GROUP_MEMBERS;
 use strowger_core::site::{NumberSpec, RingGroupSpec, Target, find_group_loop};
 use strowger_platform::fault::OperatorError;
-use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
 use super::read::{
@@ -38,10 +37,7 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
                 for name in expand_names(text)? {
                     let member = reading.extension_named(&name, &text.place)?;
                     if group.members.contains(&member) {
-                        let name = Located {
-                            value: name,
-                            place: text.place.clone(),
-                        };
+                        let name = text.with_value(name);
                         return Err(duplicate("member", &name));
                     }
                     group.members.push(member);

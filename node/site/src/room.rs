@@ -117,10 +117,7 @@ impl SiteReader<'_> {
             value: value.clone(),
             place: place.clone(),
         });
-        for number in others.chain([Located {
-            value: number.value.clone(),
-            place: number.place.clone(),
-        }]) {
+        for number in others.chain([number.clone()]) {
             self.refuse_taken(&number)?;
         }
         let site = &mut self.read.site;

@@ -21,10 +21,7 @@ impl SiteReader<'_> {
         let Some(("queue", name)) = text.value.split_once(':') else {
             return self.target_but_queue(text, "a valid destination");
         };
-        self.ways.push(Located {
-            value: name.to_owned(),
-            place: text.place.clone(),
-        });
+        self.ways.push(text.with_value(name.to_owned()));
         Ok(Target::Queue(QueueName::from(name)))
     }
 

@@ -226,10 +226,7 @@ impl SiteReader<'_> {
         let Some(number) = text.value.strip_prefix("outside:") else {
             return Err(invalid_value(text, wanted, &self.target_hint(&text.value)));
         };
-        slips::check_typo(&Located {
-            value: number.to_owned(),
-            place: text.place.clone(),
-        })?;
+        slips::check_typo(&text.with_value(number.to_owned()))?;
         let site = &self.read.site;
         if emergency_service(site, number).is_some() {
             let what = format!("{number} is an emergency number and cannot be a target");
@@ -298,10 +295,7 @@ fn choices<T: PartialEq>(
                 (value, weight)
             }
         };
-        let text = Located {
-            value: value.to_owned(),
-            place: text.place.clone(),
-        };
+        let text = text.with_value(value.to_owned());
         let what = read(&text)?;
         if choices.iter().any(|choice| choice.what == what) {
             return Err(duplicate("entry", &text));

@@ -96,13 +96,7 @@ pub(super) fn is_own_number(site: &Site, directory: &Directory, number: &str) ->
     if trunks.any(|one| matches!(&one.caller_id, CallerId::Fixed(own) if is_same(own))) {
         return true;
     }
-    let own = directory.resolve(
-        site,
-        &Subscriber {
-            text: number.to_owned(),
-            in_context: None,
-        },
-    );
+    let own = directory.resolve(site, &Subscriber::without_context(number.to_owned()));
     let is_extension = site.extensions.contains_key(&Extension::from(&*own));
     site.numbers.contains_key(&own) || is_extension && own != number
 }

@@ -91,10 +91,7 @@ pub(super) fn digest_algorithms(
 ) -> Result<Vec<DigestAlgorithm>, OperatorError> {
     let mut digest = Vec::with_capacity(texts.len());
     for text in texts {
-        let capital = Located {
-            value: text.value.to_ascii_uppercase(),
-            place: text.place.clone(),
-        };
+        let capital = text.with_value(text.value.to_ascii_uppercase());
         let all = &DigestAlgorithm::ALL;
         let algorithm = one_of(
             &capital,

@@ -48,7 +48,7 @@ pub struct TargetMeter {
 impl TargetMeter {
     /// `None` without a site.
     pub fn new(state: &State, now: TimeMs) -> Option<Self> {
-        let site = Arc::clone(&state.sites.values().next()?.site);
+        let site = Arc::clone(&state.first_site()?.site);
         let queues = subjects(state, StatsGrouping::Queue).into_iter();
         Some(Self {
             zone: tenant_zone(state, &site.tenant),

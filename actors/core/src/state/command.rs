@@ -461,6 +461,17 @@ pub enum Command {
     BotRecovered(TenantId, String),
 }
 
+impl Command {
+    /// A CRM change without an outcome event.
+    pub fn crm(tenant: TenantId, change: CrmChange) -> Self {
+        Self::Crm {
+            id: String::new(),
+            tenant,
+            change,
+        }
+    }
+}
+
 /// A command with its author. It is refused if the author's token is not valid any more by the time
 /// of the commit, whatever the node knew that took the command.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -373,11 +373,7 @@ impl State {
                 public.is_some_and(|public| public.address == address)
             };
             let behind = self.sites.values().find(is_public);
-            behind.or_else(|| {
-                self.addresses
-                    .get(&address)
-                    .and_then(|_| self.sites.values().next())
-            })
+            behind.or_else(|| self.addresses.get(&address).and_then(|_| self.first_site()))
         })
     }
 
@@ -400,6 +396,11 @@ impl State {
     pub fn retention_age(&self, id: Option<u64>, at: TimeMs) -> u64 {
         self.retention_now()
             .since(self.meta.clock.written_at(id, at))
+    }
+
+    /// The site of the first tenant, for callers that have no tenant of their own.
+    pub fn first_site(&self) -> Option<&Arc<SiteRow>> {
+        self.sites.values().next()
     }
 
     /// The site of a tenant.

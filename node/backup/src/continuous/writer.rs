@@ -238,7 +238,7 @@ impl Writer {
         head.serial += 1;
         let retention_now = {
             let state = self.context.state.read();
-            let site = state.sites.values().next();
+            let site = state.first_site();
             head.timezone = site
                 .map(|row| row.site.timezone.clone())
                 .unwrap_or_default();

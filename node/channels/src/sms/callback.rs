@@ -51,9 +51,7 @@ impl Callback<'_> {
         let site = context
             .state
             .read()
-            .sites
-            .values()
-            .next()
+            .first_site()
             .map(|row| row.site.clone())
             .ok_or_else(denied)?;
         let account = Account {

@@ -105,11 +105,7 @@ impl ScreenPopLookup {
             call: asked.call,
             card,
         };
-        let command = Command::Crm {
-            id: String::new(),
-            tenant: asked.tenant,
-            change: CrmChange::Card(answer),
-        };
+        let command = Command::crm(asked.tenant, CrmChange::Card(answer));
         // The call goes on by itself if this is lost, and the next one asks again.
         if let Err(why) = self
             .commands

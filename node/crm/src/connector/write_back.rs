@@ -150,15 +150,7 @@ impl Queue for WriteBackQueue {
             crm: name.clone(),
             calls: Vec::from_iter(job.write_back_number()),
         };
-        commit(
-            &self.context,
-            &Command::Crm {
-                id: String::new(),
-                tenant: tenant.clone(),
-                change,
-            },
-        )
-        .await
+        commit(&self.context, &Command::crm(tenant.clone(), change)).await
     }
 }
 

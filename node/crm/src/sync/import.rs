@@ -214,11 +214,7 @@ impl<'o> SyncImporter<'o> {
 
     fn propose(&self, change: CrmChange) -> Result<(), SyncAbort> {
         let context = self.context;
-        let command = Command::Crm {
-            id: String::new(),
-            tenant: self.job.tenant.clone(),
-            change,
-        };
+        let command = Command::crm(self.job.tenant.clone(), change);
         let committing = async {
             let _turn = context.imports.acquire().await;
             let begun = Instant::now();

@@ -171,11 +171,7 @@ async fn copy(context: &Arc<NodeContext>, job: SyncJob) {
         copy: name,
         note: SyncUpdate::Failed(why),
     };
-    let command = Command::Crm {
-        id: String::new(),
-        tenant,
-        change,
-    };
+    let command = Command::crm(tenant, change);
     // If it cannot be noted now, the copy is tried again sooner than it should be.
     let _ = context
         .commands

@@ -272,12 +272,14 @@ impl Engine<'_> {
         let (mut observations, mut is_picked_up) = (Vec::new(), false);
         for leg in row.legs.iter().filter(|leg| leg.is_live()) {
             match (leg.want, &leg.role) {
-                (DesiredLegState::End(cause), _) => observations.push(ended(leg.id, cause)),
+                (DesiredLegState::End(cause), _) => {
+                    observations.push(Observation::leg_ended(leg.id, cause));
+                }
                 _ if leg.seen != ObservedLegState::Fresh => {}
                 (DesiredLegState::Answer, LegRole::Caller) => observations.push(answered(leg.id)),
                 (_, LegRole::Caller) => {}
                 (_, LegRole::Trunk(trunk, _)) if !self.is_reachable(trunk) => {
-                    observations.push(ended(leg.id, Cause::FAILURE))
+                    observations.push(Observation::leg_ended(leg.id, Cause::FAILURE))
                 }
                 _ => match self.ring_ms(leg) {
                     0 if !std::mem::replace(&mut is_picked_up, true) => {
@@ -350,7 +352,7 @@ impl Engine<'_> {
         };
         let observations: Vec<_> = legs
             .filter(|leg| leg.is_live())
-            .map(|leg| ended(leg.id, cause(leg)))
+            .map(|leg| Observation::leg_ended(leg.id, cause(leg)))
             .collect();
         self.observe(id, observations);
     }
@@ -365,8 +367,4 @@ fn answered(leg: LegId) -> Observation {
         checkpoint: Vec::new(),
         is_secure: false,
     }
-}
-
-fn ended(leg: LegId, cause: Cause) -> Observation {
-    Observation::leg_ended(leg, cause)
 }

@@ -82,7 +82,7 @@ pub async fn build(context: &Arc<NodeContext>, request: Request) -> Result<Docum
 
 /// The origin of links in files, if the site has a public name.
 pub fn public_origin(state: &strowger_core::state::State) -> Option<String> {
-    Some(state.sites.values().next()?.site.web.as_ref()?.origin())
+    Some(state.first_site()?.site.web.as_ref()?.origin())
 }
 
 /// A request, resolved against the site.
@@ -104,9 +104,7 @@ impl<'c> Report<'c> {
         let now = context.now();
         let state = context.state.read();
         let row = state
-            .sites
-            .values()
-            .next()
+            .first_site()
             .ok_or("no site configuration has been applied")?;
         let (site, site_version) = (Arc::clone(&row.site), row.version);
         let zone = strowger_statistics::tenant_zone(&state, &site.tenant);

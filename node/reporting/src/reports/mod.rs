@@ -78,7 +78,7 @@ impl ExportTable {
         let mut list = list.map_err(|why| why.to_string())?;
         let state = context.state.read();
         list.retain(|one| self.scope.sees_intervals(&state, wanted.of, &one.name));
-        let site = state.sites.values().next().map(|row| Arc::clone(&row.site));
+        let site = state.first_site().map(|row| Arc::clone(&row.site));
         drop(state);
         if wanted.of == StatsGrouping::Queue {
             crate::staffing::fill_queues(context, wanted, &self.scope, &mut list)?;

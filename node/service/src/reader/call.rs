@@ -172,12 +172,7 @@ impl Reader {
         };
         let extension = Extension::from(extension.as_str());
         let state = self.state();
-        let Some(active) = state
-            .sites
-            .values()
-            .next()
-            .filter(|_| self.role != Role::Admin)
-        else {
+        let Some(active) = state.first_site().filter(|_| self.role != Role::Admin) else {
             return Ok(());
         };
         let chain = |by: &Extension, to: &str| state.forwarding_chain(&active.site, by, to);

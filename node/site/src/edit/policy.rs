@@ -85,7 +85,7 @@ impl Editor {
     /// An unscoped supervisor, with what the state knows about the use of extensions and agents.
     pub fn from_state(state: &State) -> Self {
         let mut editor = Self::default();
-        let Some(active) = state.sites.values().next() else {
+        let Some(active) = state.first_site() else {
             return editor;
         };
         let provisioned = state.phones.values().flat_map(|row| &row.spec.extensions);

@@ -3,7 +3,6 @@
 use strowger_api::SITE_SPOKEN;
 use strowger_core::site::{FlowStep, RecordStep, RecordingOwner, Script, Site, Target};
 use strowger_platform::fault::OperatorError;
-use strowger_platform::toml_reader::Located;
 
 use super::super::read::{Part, invalid_value, validate_name};
 use super::super::say;
@@ -60,10 +59,7 @@ pub(crate) const KEYS: &[DraftKey] = &[
          No review by default",
         |reading, step, text| {
             step.again = Some(match text.value.strip_prefix(SITE_SPOKEN) {
-                Some(words) => reading.tts_prompt(&Located {
-                    value: words.trim().to_owned(),
-                    place: text.place.clone(),
-                })?,
+                Some(words) => reading.tts_prompt(&text.with_value(words.trim().to_owned()))?,
                 None => reading.prompt(&text)?,
             });
             Ok(())

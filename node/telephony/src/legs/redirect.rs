@@ -38,10 +38,7 @@ pub(super) fn normalize_dialled(shared: &Shared, leg: LegId, text: String) -> St
     let Some(site) = site else {
         return text;
     };
-    let dialled = Subscriber {
-        text,
-        in_context: None,
-    };
+    let dialled = Subscriber::without_context(text);
     shared.directories.for_site(&site).resolve(&site, &dialled)
 }
 

@@ -56,13 +56,7 @@ pub enum SenderIdentity {
 /// the cluster has only one tenant, every request is for that one.
 pub fn tenant_of(shared: &Shared, request: &Request) -> Option<(TenantId, Arc<Site>)> {
     let state = shared.state.read();
-    let only = || {
-        state
-            .sites
-            .values()
-            .next()
-            .filter(|_| state.sites.len() == 1)
-    };
+    let only = || state.first_site().filter(|_| state.sites.len() == 1);
     let row = state
         .tenant_of(&request.uri.host)
         .or_else(|| state.tenant_of(&request.headers.from()?.uri.host))

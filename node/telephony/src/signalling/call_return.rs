@@ -40,10 +40,7 @@ pub fn resolve_number(shared: &Shared, site: &Arc<Site>, from: &Caller, dialled:
 
 /// A number as this extension dials it; `None` if it may not be called by itself.
 fn callable(site: &Site, directory: &Directory, from: &Caller, text: String) -> Option<String> {
-    let number = Subscriber {
-        text,
-        in_context: None,
-    };
+    let number = Subscriber::without_context(text);
     let to = directory.resolve(site, &number);
     match route(site, |_| true, from, &to) {
         Destination::Extension(_)

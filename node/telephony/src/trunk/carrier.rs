@@ -190,10 +190,7 @@ fn number_of(directory: &Directory, site: &Site, trunk: &TrunkSpec) -> Option<Su
         CallerId::Fixed(number) => Some(number),
         CallerId::Own { .. } => None,
     };
-    let written = |text: &String| Subscriber {
-        text: text.clone(),
-        in_context: None,
-    };
+    let written = |text: &String| Subscriber::without_context(text.clone());
     let mut numbers = std::iter::once(account).chain(shown).map(written);
     let known = numbers.find(|number| {
         let own = directory.resolve_internal(site, number);

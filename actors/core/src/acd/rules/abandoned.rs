@@ -189,7 +189,6 @@ impl State {
         let (now, order) = (self.meta.now, self.mint_id());
         self.callbacks.insert(CallbackRow {
             order,
-            since: now,
             customer: row.customer,
             ..CallbackRow::new(id, row.tenant, row.queue, row.from, row.to, now)
         });

@@ -62,7 +62,6 @@ impl State {
         ];
         self.event("callback.taken", id, fields);
         self.callbacks.insert(CallbackRow {
-            since: now,
             customer: customer.map(|one| one.profile.id),
             ..CallbackRow::new(
                 id,

@@ -21,9 +21,7 @@ impl State {
     /// Expires rows, and closes jobs that can no longer run. True if more work is left.
     pub(crate) fn sweep_jobs(&mut self, rows: &mut dyn Rows) -> bool {
         let Some(site) = self
-            .sites
-            .values()
-            .next()
+            .first_site()
             .filter(|_| self.has_level(3))
             .map(|row| row.site.clone())
         else {
@@ -71,9 +69,7 @@ impl State {
     /// Records the jobs that depend on rows which are about to be deleted.
     pub(crate) fn preserve_jobs(&mut self, rows: &mut dyn Rows, expiring: &[RowRef]) {
         let Some(site) = self
-            .sites
-            .values()
-            .next()
+            .first_site()
             .filter(|_| self.has_level(3))
             .map(|row| row.site.clone())
         else {

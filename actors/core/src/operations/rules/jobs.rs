@@ -115,7 +115,7 @@ impl State {
     }
 
     fn retry_job(&mut self, rows: &mut dyn Rows, queue: &QueueId, job: &Job) -> bool {
-        let Some(site) = self.sites.values().next().map(|row| &row.site) else {
+        let Some(site) = self.first_site().map(|row| &row.site) else {
             return false;
         };
         let Some(row) = queue.row(&*rows, &job.item) else {
@@ -178,7 +178,7 @@ impl State {
 
     /// Marks the queues that have pending jobs but no target. The jobs stay, so that a rollback resumes them.
     pub(crate) fn review_orphaned_jobs(&mut self, rows: &dyn Rows) {
-        let Some(site) = self.sites.values().next().map(|row| row.site.clone()) else {
+        let Some(site) = self.first_site().map(|row| row.site.clone()) else {
             return;
         };
         let mut orphaned = queues_on_disk(rows);

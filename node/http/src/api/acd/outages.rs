@@ -128,13 +128,7 @@ fn numbers(
 ) -> Result<BTreeSet<String>, ApiError> {
     let directory = Directory::from_site(site);
     let find = |text: &String| {
-        let number = directory.resolve_internal(
-            site,
-            &Subscriber {
-                text: text.clone(),
-                in_context: None,
-            },
-        );
+        let number = directory.resolve_internal(site, &Subscriber::without_context(text.clone()));
         let is_hidden = matches!(scope, AccessScope::Client(part) if site.client_of_number(&number).is_some_and(|client| *client != part.name));
         if is_hidden || !site.numbers.contains_key(&number) {
             return Err(ApiError::not_found(format!("[[number]] {text}")));

@@ -160,14 +160,13 @@ pub(crate) async fn import_batch(
     let mut last = None;
     while let Some(batch) = left.next(most()) {
         let numbers: Vec<E164> = opt_outs.by_ref().take(batch.rows.len()).flatten().collect();
-        let command = Command::Crm {
-            id: String::new(),
-            tenant: tenant.clone(),
-            change: match numbers.is_empty() {
+        let command = Command::crm(
+            tenant.clone(),
+            match numbers.is_empty() {
                 true => CrmChange::Import(batch),
                 false => CrmChange::ImportWithDnc(Box::new(batch), numbers),
             },
-        };
+        );
         let begun = tokio::time::Instant::now();
         last = Some(commit(context, &command, limits::IMPORT_COMMIT_DEADLINE).await?);
         if has_calls() {

@@ -431,11 +431,7 @@ async fn begin(
         manual_actions: actions,
         original: None,
     };
-    let command = Command::Crm {
-        id: String::new(),
-        tenant: tenant.clone(),
-        change: CrmChange::Erase(wish),
-    };
+    let command = Command::crm(tenant.clone(), CrmChange::Erase(wish));
     match context.commit(&command).await? {
         Reply::Erasure { id } => Ok(id),
         other => Err(unexpected_reply(&other)),

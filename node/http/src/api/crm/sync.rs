@@ -28,11 +28,7 @@ pub async fn run(
         copy: CopyName::from(name.as_str()),
         note: SyncUpdate::Wanted,
     };
-    let command = Command::Crm {
-        id: String::new(),
-        tenant,
-        change,
-    };
+    let command = Command::crm(tenant, change);
     context.commit(&command).await?;
     Ok(Json(serde_json::json!({ "name": name })))
 }

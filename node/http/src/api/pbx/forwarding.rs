@@ -38,10 +38,7 @@ pub(crate) async fn normalise_numbers(reader: &Reader, numbers: Vec<String>) -> 
     let finding = tokio::task::spawn_blocking(move || {
         let directory = Directory::from_site(&site);
         let found = numbers.into_iter().map(|text| {
-            let dialled = Subscriber {
-                text,
-                in_context: None,
-            };
+            let dialled = Subscriber::without_context(text);
             directory.resolve(&site, &dialled)
         });
         found.collect()

@@ -208,7 +208,7 @@ fn is_in_force(context: &NodeContext, read: &ParsedSite) -> bool {
 /// The version in force, and the extensions imported into it. A change is worked out from both,
 /// so it is refused if the version has changed by the time of the commit.
 pub(crate) fn active_version(context: &NodeContext) -> (u64, site::import::ImportedExtensions) {
-    let row = context.state.read().sites.values().next().cloned();
+    let row = context.state.read().first_site().cloned();
     row.map_or_else(Default::default, |row| {
         (
             row.version,
@@ -531,7 +531,7 @@ pub async fn current(
 }
 
 pub async fn history(Bypass(context): Bypass) -> JsonResult<Vec<api::SiteVersion>> {
-    let current = context.state.read().sites.values().next().cloned();
+    let current = context.state.read().first_site().cloned();
     let Some(current) = current else {
         return Ok(Json(Vec::new()));
     };

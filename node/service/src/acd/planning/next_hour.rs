@@ -32,9 +32,7 @@ impl NextHour {
         let version = context
             .state
             .read()
-            .sites
-            .values()
-            .next()
+            .first_site()
             .map_or(0, |row| row.version);
         let current = (context.now().0 / HOUR_MS, version);
         let refreshed = Arc::clone(&context.boards.next_hour.refreshed).try_lock_owned();

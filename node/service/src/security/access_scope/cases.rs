@@ -89,7 +89,7 @@ fn number_at_hand(state: &State, agent: &AgentId) -> Option<(E164, Option<Client
 impl AccessScope {
     /// The cases that are seen.
     pub fn case_scope(&self, state: &State) -> CaseScope {
-        let site = state.sites.values().next().map(|row| &row.site);
+        let site = state.first_site().map(|row| &row.site);
         let mut seen = CaseScope {
             scope: self.clone(),
             ..CaseScope::default()

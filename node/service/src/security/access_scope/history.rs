@@ -44,7 +44,7 @@ pub struct HistoryAccess {
 
 impl HistoryAccess {
     pub(super) fn new(state: &State) -> Self {
-        let site = state.sites.values().next();
+        let site = state.first_site();
         Self {
             tenures: site.map(|row| Arc::clone(&row.tenures)).unwrap_or_default(),
             reversals: state.meta.clock.reversals.clone(),

@@ -85,7 +85,7 @@ pub fn board(state: &State, by: &BoardViewer<'_>, alarms: Vec<api::Alarm>) -> ap
     let stuck = calls.iter().filter_map(|call| stuck(state, by, call));
     let unreached = state.unreached.values();
     let unreached = unreached.filter(|row| is_seen(by, row));
-    let zone = state.sites.values().next();
+    let zone = state.first_site();
     api::Board {
         at: by.now.rfc3339(),
         timezone: zone

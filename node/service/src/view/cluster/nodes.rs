@@ -208,7 +208,7 @@ pub fn cluster(
     reach: &NodeReachability<'_>,
 ) -> api::Cluster {
     let leader = figures.leader.filter(|_| !reach.cut_off);
-    let zone = state.sites.values().next().map(|row| &row.site.timezone);
+    let zone = state.first_site().map(|row| &row.site.timezone);
     api::Cluster {
         name: name.to_owned(),
         id: id.to_owned(),
@@ -219,9 +219,7 @@ pub fn cluster(
         nodes_up: count(reach.up_count(state)),
         feature_level: state.meta.feature_level,
         country: state
-            .sites
-            .values()
-            .next()
+            .first_site()
             .map(|row| row.site.numbering.country.clone())
             .unwrap_or_default(),
         timezone: zone.map_or_else(|| "UTC".to_owned(), Clone::clone),

@@ -60,10 +60,7 @@ pub struct RouteDryRun {
 impl RouteDryRun {
     /// A call from `from` to `to` that begins at this time. Takes some time with a large site.
     pub fn new(site: &Site, from: &str, to: &str, at: TimeMs) -> Self {
-        let dialled = Subscriber {
-            text: to.to_owned(),
-            in_context: None,
-        };
+        let dialled = Subscriber::without_context(to.to_owned());
         let (caller, directory) = (caller(site, from), Directory::from_site(site));
         let to = if can_dial_out(site, &caller) {
             directory.resolve(site, &dialled)
