@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use strowger_core::ids::{AccountId, TenantId};
 use strowger_core::site::{AccountSpec, Site};
-use strowger_platform::alarms::{NodeAlarms, Severity};
+use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::failure::{Backoff, redact};
 use strowger_platform::fault::{code, printable};
 use strowger_platform::http_client::Credential;
@@ -172,13 +172,8 @@ impl Health {
             || progress.failures >= limits::FAILURES_BEFORE_ALARM
         {
             let what = format!("connector {} is failing: {error}", self.key);
-            self.conditions.raise(
-                code::CONNECTOR_DOWN,
-                &self.key,
-                Severity::Critical,
-                what,
-                REMEDY,
-            );
+            self.conditions
+                .critical(code::CONNECTOR_DOWN, &self.key, what, REMEDY);
         }
         let backoff = RECONNECT_BACKOFF.delay(progress.failures - 1);
         backoff.max(hint.unwrap_or_default())

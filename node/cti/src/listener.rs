@@ -10,7 +10,6 @@ use std::time::Duration;
 use socket2::SockRef;
 use strowger_core::ids::NodeId;
 use strowger_core::security::ban::{BanLevel, source_of};
-use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use tokio::net::{TcpListener, TcpSocket};
@@ -56,13 +55,7 @@ pub(crate) async fn run(cti: Arc<Cti>, port: Port, own: IpAddr, mut moves: watch
                     if failed_before.contains(&key) {
                         let what = format!("cannot listen for CTI clients on {socket}: {error}");
                         let next = "free the port, or change it under [listen] in the node file";
-                        conditions.raise(
-                            code::CTI_LISTEN,
-                            key.as_str(),
-                            Severity::Warning,
-                            what,
-                            next,
-                        );
+                        conditions.warning(code::CTI_LISTEN, key.as_str(), what, next);
                     }
                     failed.insert(key);
                 }

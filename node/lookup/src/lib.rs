@@ -26,7 +26,6 @@ use strowger_core::ids::{LookUpName, TenantId};
 use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::ivr::flow::lookup::LookupRequest;
 use strowger_core::ivr::flow::secure_dtmf::SecretCheckRequest;
-use strowger_core::operations::condition::Severity;
 use strowger_core::ports::Table;
 use strowger_core::site::{LookupSource, LookupSpec, Numbering};
 use strowger_core::state::SharedState;
@@ -214,13 +213,7 @@ impl Lookups {
         let what = format!("lookup {name} is failing: {why}");
         let next = "check its server with `strowger lookup test`. Meanwhile, calls are routed to `otherwise`";
         let conditions = &self.conditions;
-        conditions.raise(
-            code::LOOK_UP_DOWN,
-            name.as_str(),
-            Severity::Warning,
-            what,
-            next,
-        );
+        conditions.warning(code::LOOK_UP_DOWN, name.as_str(), what, next);
     }
 
     /// Asks a host that is down again and again, until it answers.

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use strowger_api::Alarm;
 use strowger_delivery::email::{OutboundEmail, SmtpSender};
 use strowger_delivery::smtp::is_partial;
-use strowger_platform::alarms::Severity;
 use strowger_platform::config::MailConfig;
 use strowger_platform::failure::Backoff;
 use strowger_platform::fault::code;
@@ -64,13 +63,9 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
             if let Err(why) = result {
                 let what = format!("cannot send alarm notifications: {}", why.redacted());
                 let next = "check [mail] in the node file, and the mail server";
-                context.conditions.raise(
-                    code::MAIL_REFUSED,
-                    FAILURE,
-                    Severity::Warning,
-                    what,
-                    next,
-                );
+                context
+                    .conditions
+                    .warning(code::MAIL_REFUSED, FAILURE, what, next);
                 if !was_partial {
                     tokio::time::sleep(BACKOFF.delay(failures)).await;
                     failures += 1;

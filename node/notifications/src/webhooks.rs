@@ -21,7 +21,6 @@ use strowger_delivery::http_post::{WebhookClient, WebhookMessage};
 use strowger_jobs::{
     Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
 };
-use strowger_platform::alarms::Severity;
 use strowger_platform::egress::signing_key;
 use strowger_platform::fault::code;
 use strowger_platform::http_client::parse_ca_certificates;
@@ -391,10 +390,9 @@ impl WebhookQueue {
             return alarms.clear(code::WEBHOOK_DOWN, &key);
         }
         let what = format!("webhook {} is more than an hour behind", self.hook.name);
-        alarms.raise(
+        alarms.warning(
             code::WEBHOOK_DOWN,
             key,
-            Severity::Warning,
             what,
             "raise its `concurrency`, or speed up the receiver",
         );

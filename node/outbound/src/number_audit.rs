@@ -17,7 +17,6 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Site;
 use strowger_core::state::command::{CrmChange, NewOptOut, TaskChange};
 use strowger_dialplan::phone;
-use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
@@ -199,7 +198,7 @@ impl Audit {
             );
             context
                 .conditions
-                .raise(code::IMPOSSIBLE_NUMBERS, key, Severity::Warning, what, next);
+                .warning(code::IMPOSSIBLE_NUMBERS, key, what, next);
         }
     }
 }

@@ -10,7 +10,6 @@ use strowger_core::outbound::task::{keys, read_task};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Site;
 use strowger_core::time::TimeMs;
-use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
@@ -101,7 +100,7 @@ fn tell(context: &NodeContext, idle: &Idle) {
     let next =
         "run `strowger explain` with this code; `strowger campaign pause` pauses the campaign";
     let conditions = &context.conditions;
-    conditions.raise(code::CAMPAIGN_IDLE, name, Severity::Warning, what, next);
+    conditions.warning(code::CAMPAIGN_IDLE, name, what, next);
 }
 
 /// The campaigns of a site that are idle at the moment.

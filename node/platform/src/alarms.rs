@@ -92,6 +92,28 @@ impl NodeAlarms {
         self.0.changed.notify_one();
     }
 
+    /// [Raises](Self::raise) a warning.
+    pub fn warning(
+        &self,
+        code: &'static str,
+        key: impl Into<String>,
+        what: impl Into<String>,
+        next: impl Into<String>,
+    ) {
+        self.raise(code, key, Severity::Warning, what, next);
+    }
+
+    /// [Raises](Self::raise) a critical alarm.
+    pub fn critical(
+        &self,
+        code: &'static str,
+        key: impl Into<String>,
+        what: impl Into<String>,
+        next: impl Into<String>,
+    ) {
+        self.raise(code, key, Severity::Critical, what, next);
+    }
+
     /// Clears the condition with this code and key, if there is one.
     pub fn clear(&self, code: &'static str, key: &str) {
         if self.0.held.lock().remove(&(code, key.to_owned())).is_some() {

@@ -8,7 +8,7 @@ use strowger_cluster::{Cluster, beat};
 use strowger_core::ids::NodeId;
 use strowger_core::time::TimeMs;
 
-use crate::alarms::{NodeAlarms, Severity};
+use crate::alarms::NodeAlarms;
 use crate::fault::code;
 use crate::{clock_offset, limits};
 
@@ -55,7 +55,7 @@ pub async fn watch_skew(node: NodeId, conditions: NodeAlarms) {
                 clock_offset::describe_offset(offset_ms)
             );
             let next = "compare `strowger clock show` with the real time; correct the wrong clocks and enable NTP";
-            conditions.raise(code::CLOCK_OFFSET, &key, Severity::Critical, what, next);
+            conditions.critical(code::CLOCK_OFFSET, &key, what, next);
         }
     }
 }

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use rustix::io::{DupFlags, dup3, fcntl_dupfd_cloexec};
 use strowger_sip::limits::CONNECTIONS_MAX as SIP_CONNECTIONS_MAX;
 
-use crate::alarms::{NodeAlarms, Severity};
+use crate::alarms::NodeAlarms;
 use crate::fault::{OperatorError, code};
 use crate::limits;
 
@@ -155,7 +155,7 @@ pub fn alarm_if_low(conditions: &NodeAlarms) {
             "the open file limit of {limit} allows only {sip} TCP connections and {rtp_pairs} \
              concurrent call legs"
         );
-        conditions.raise(code::DESCRIPTORS, "", Severity::Warning, what, NEXT);
+        conditions.warning(code::DESCRIPTORS, "", what, NEXT);
     }
 }
 

@@ -22,7 +22,7 @@ use strowger_core::ports::{NodeNumber, Table};
 use strowger_core::recording::{AudioReplica, RecordingRow};
 use strowger_core::state::{SharedState, Wake, decode_row};
 use strowger_core::time::TimeMs;
-use strowger_platform::alarms::{NodeAlarms, Severity};
+use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::fault::code;
 use strowger_supervisor::Inbox;
 
@@ -460,13 +460,7 @@ impl Copier {
         if single == 0 || self.cluster.leader() != Some(self.node) {
             return self.conditions.clear(code::RECORDINGS_UNCOPIED, "");
         }
-        self.conditions.raise(
-            code::RECORDINGS_UNCOPIED,
-            "",
-            Severity::Warning,
-            format!("{single} recordings have only one replica"),
-            "they are re-replicated automatically; check that other nodes are up and have free disk space",
-        );
+        self.conditions.warning(code::RECORDINGS_UNCOPIED, "", format!("{single} recordings have only one replica"), "they are re-replicated automatically; check that other nodes are up and have free disk space");
     }
 }
 

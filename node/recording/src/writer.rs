@@ -21,7 +21,7 @@ use strowger_core::ports::NodeNumber;
 use strowger_core::recording::RecordingRow;
 use strowger_core::state::Wake;
 use strowger_media::{ChunkReceiver, Engine, Recorder, RecordingChunk, RecordingKey};
-use strowger_platform::alarms::{NodeAlarms, Severity};
+use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::disk::DiskWatch;
 use strowger_platform::fault::code;
 use strowger_platform::peer::{BlobsPresent, PeerRequest, ReplicatedChunk, send_request};
@@ -380,10 +380,9 @@ impl Keeper {
         if !is_stopped {
             return self.conditions.clear(code::RECORDING_STOPPED, "");
         }
-        self.conditions.raise(
+        self.conditions.critical(
             code::RECORDING_STOPPED,
             "",
-            Severity::Critical,
             "this node cannot store recordings or voicemail",
             "free up disk space on the node",
         );
@@ -393,10 +392,9 @@ impl Keeper {
         if !is_single {
             return self.conditions.clear(code::RECORDING_SINGLE, "");
         }
-        self.conditions.raise(
+        self.conditions.warning(
             code::RECORDING_SINGLE,
             "",
-            Severity::Warning,
             "this node cannot replicate its recordings to any other node",
             "start the other nodes, or free up disk space on them",
         );

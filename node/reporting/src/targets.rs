@@ -15,7 +15,6 @@ use strowger_core::time::TimeMs;
 use strowger_delivery::email::{OutboundEmail, SmtpSender};
 use strowger_delivery::smtp::is_partial;
 use strowger_jobs::Failure;
-use strowger_platform::alarms::Severity;
 use strowger_platform::config::MailConfig;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
@@ -70,7 +69,7 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
             let next = "check the mail server in the node file, and the target's `email`";
             context
                 .conditions
-                .raise(code::OWNER_NOT_MAILED, "", Severity::Warning, what, next);
+                .warning(code::OWNER_NOT_MAILED, "", what, next);
         } else if Instant::now() >= mail_at {
             context.conditions.clear(code::OWNER_NOT_MAILED, "");
         }

@@ -41,13 +41,13 @@ pub async fn commit(
         Ok(Reply::Refused(refusal)) => Err(ApiError::from_rejection(&refusal)),
         Ok(reply) => Ok(reply),
         Err(CommandError::NoQuorum) => Err(ApiError::no_quorum()),
-        Err(CommandError::Quarantined(index)) => Err(ApiError(OperatorError::new(
+        Err(CommandError::Quarantined(index)) => Err(ApiError::new(
             QUARANTINE_ALARM,
             format!(
                 "internal error: the command panicked at log index {index} and was quarantined"
             ),
             "check the current state, and report the bug; see `strowger explain SW0455`",
-        ))),
+        )),
         Err(_) => Err(outcome_unknown()),
     }
 }
@@ -86,11 +86,7 @@ pub async fn wait_stored<T: Send + 'static>(
 /// The error if a command has another reply than it can have.
 pub fn unexpected_reply(reply: &Reply) -> ApiError {
     let what = format!("unexpected reply {reply:?}");
-    ApiError(OperatorError::new(
-        code::START,
-        what,
-        "check this node's log",
-    ))
+    ApiError::new(code::START, what, "check this node's log")
 }
 
 /// Notes in the audit trail what the present request does, when no command does it. A tick changes
@@ -103,11 +99,7 @@ pub async fn audit_request(context: &NodeContext) -> Result<(), ApiError> {
 /// The error if a change may or may not have been committed.
 pub fn outcome_unknown() -> ApiError {
     let what = "the change was submitted, but its result is not known yet";
-    ApiError(OperatorError::new(
-        code::OUTCOME_UNKNOWN,
-        what,
-        "check the current state",
-    ))
+    ApiError::new(code::OUTCOME_UNKNOWN, what, "check the current state")
 }
 
 /// The fault when a part of this node has failed.

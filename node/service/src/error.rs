@@ -26,14 +26,15 @@ impl From<OperatorError> for ApiError {
 }
 
 impl ApiError {
+    /// An error whose HTTP status follows from its code.
+    pub fn new(code: &'static str, what: impl Into<String>, next: impl Into<String>) -> Self {
+        Self(OperatorError::new(code, what, next))
+    }
+
     /// There is nothing of this name.
     pub fn not_found(what: impl std::fmt::Display) -> Self {
         let next = "check the name or id against the list, or try another node";
-        Self(OperatorError::new(
-            code::NOT_FOUND,
-            format!("no such {what}"),
-            next,
-        ))
+        Self::new(code::NOT_FOUND, format!("no such {what}"), next)
     }
 
     /// There is nothing of this name, but perhaps others of its kind: the nearest is suggested, or the
@@ -50,16 +51,12 @@ impl ApiError {
                 None => "none exist".to_owned(),
             },
         };
-        Self(OperatorError::new(
-            code::NOT_FOUND,
-            format!("no such {kind} {name}"),
-            next,
-        ))
+        Self::new(code::NOT_FOUND, format!("no such {kind} {name}"), next)
     }
 
     /// The request makes no sense.
     pub fn bad_request(what: impl Into<String>, next: &str) -> Self {
-        Self(OperatorError::new(code::BAD_REQUEST, what, next))
+        Self::new(code::BAD_REQUEST, what, next)
     }
 
     /// The exchange refused.
@@ -74,38 +71,26 @@ impl ApiError {
             Rejection::NotFound(what) => Self::not_found(what),
             Rejection::Stale => {
                 let what = "conflict with a concurrent change";
-                Self(OperatorError::new(
-                    code::REFUSED,
-                    what,
-                    "check the current state and try again",
-                ))
+                Self::new(code::REFUSED, what, "check the current state and try again")
             }
             Rejection::Unauthorized => unauthorized("the token has expired or was revoked"),
             Rejection::NobodyDue(_) => {
                 let next =
                     "`strowger campaign list` shows the remaining tasks and when they are due";
-                Self(OperatorError::new(
-                    code::NOBODY_DUE,
-                    refusal.to_string(),
-                    next,
-                ))
+                Self::new(code::NOBODY_DUE, refusal.to_string(), next)
             }
             Rejection::DialHeld(_) => {
                 let next = "try again shortly; the task stays on the call list";
-                Self(OperatorError::new(code::REFUSED, refusal.to_string(), next))
+                Self::new(code::REFUSED, refusal.to_string(), next)
             }
             Rejection::CallersWait(_) => {
                 let next =
                     "end wrap-up to take the next inbound call; the task stays on the call list";
-                Self(OperatorError::new(
-                    code::CALLERS_WAIT,
-                    refusal.to_string(),
-                    next,
-                ))
+                Self::new(code::CALLERS_WAIT, refusal.to_string(), next)
             }
             other => {
                 let next = "check the current state";
-                Self(OperatorError::new(code::REFUSED, other.to_string(), next))
+                Self::new(code::REFUSED, other.to_string(), next)
             }
         }
     }
@@ -113,11 +98,11 @@ impl ApiError {
     /// No majority can be reached.
     pub fn no_quorum() -> Self {
         let what = "no quorum: changes are rejected";
-        Self(OperatorError::new(
+        Self::new(
             code::NO_QUORUM,
             what,
             "start the nodes that are down and try again",
-        ))
+        )
     }
 
     fn status(&self) -> StatusCode {

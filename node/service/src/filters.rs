@@ -8,7 +8,7 @@ use strowger_core::crm::rules::customers::{customers_by_number, read_customer};
 use strowger_core::ids::{AgentId, CustomerId};
 use strowger_core::state::State;
 use strowger_dialplan::numbering;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_statistics::StatsGrouping;
 
 use super::NodeContext;
@@ -161,7 +161,7 @@ pub async fn resolve_customer_filter(
         (_, []) => {
             let next = "search by name prefix with `strowger customer list --name`";
             let what = format!("no customer matches \"{word}\"");
-            Err(ApiError(OperatorError::new(code::NOT_FOUND, what, next)))
+            Err(ApiError::new(code::NOT_FOUND, what, next))
         }
         (_, several_fit) => Err(several("customer", word, several_fit)),
     }

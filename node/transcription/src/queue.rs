@@ -16,7 +16,6 @@ use strowger_core::transcript::{TranscriptChange, TranscriptRow, Utterance, queu
 use strowger_jobs::{
     Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
 };
-use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 
@@ -175,13 +174,9 @@ impl TranscriptionQueue {
                 "transcription {}: recordings arrive faster than they are transcribed",
                 self.name
             );
-            self.context.conditions.raise(
-                code::TRANSCRIPTION,
-                self.backlog_key(),
-                Severity::Warning,
-                what,
-                REMEDY,
-            );
+            self.context
+                .conditions
+                .warning(code::TRANSCRIPTION, self.backlog_key(), what, REMEDY);
         }
     }
 

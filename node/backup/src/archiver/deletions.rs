@@ -14,7 +14,6 @@ use strowger_core::state::command::Command;
 use strowger_jobs::{
     Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
 };
-use strowger_platform::alarms::Severity;
 use strowger_platform::failure::Backoff;
 use strowger_platform::fault::code;
 use strowger_platform::object_store::{self, LOCKED};
@@ -165,7 +164,7 @@ impl Deletions {
         let next = "check the bucket's Object Lock and s3:DeleteObjectVersion; deletion is retried";
         self.context
             .conditions
-            .raise(code::ARCHIVE, LOCKED_ALARM, Severity::Warning, what, next);
+            .warning(code::ARCHIVE, LOCKED_ALARM, what, next);
     }
 }
 

@@ -18,7 +18,6 @@ use strowger_core::state::command::{Command, Reply};
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict};
-use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_platform::object_store::{Archive, classify};
 use strowger_recording::layout::{GapReason, Layout};
@@ -113,13 +112,7 @@ impl Queue for Uploads {
         let alarms = &self.context.conditions;
         if let Some(id) = overdue {
             let what = format!("recording archive: {id} is a day overdue");
-            alarms.raise(
-                code::ARCHIVE,
-                OVERDUE_ALARM,
-                Severity::Warning,
-                what,
-                REMEDY,
-            );
+            alarms.warning(code::ARCHIVE, OVERDUE_ALARM, what, REMEDY);
         } else {
             alarms.clear(code::ARCHIVE, OVERDUE_ALARM);
         }

@@ -11,7 +11,6 @@ use strowger_core::ids::{BlobId, RecordingId};
 use strowger_core::ports::Table;
 use strowger_core::recording::RecordingRow;
 use strowger_core::state::decode_row;
-use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_recording::chunk;
 use strowger_recording::layout::Layout;
@@ -97,7 +96,7 @@ pub(super) async fn run(context: Arc<NodeContext>, timeline: Repository, interva
                 let what = format!("continuous backup of audio is behind: {why}");
                 context
                     .conditions
-                    .raise(code::BACKUP_LAGS, ALARM, Severity::Warning, what, NEXT);
+                    .warning(code::BACKUP_LAGS, ALARM, what, NEXT);
             }
             Some(_) => {}
             None => {

@@ -11,7 +11,6 @@ use strowger_core::ids::{NodeId, RecordingId};
 use strowger_core::ports::Table;
 use strowger_core::recording::RecordingRow;
 use strowger_core::state::{State, decode_row};
-use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 
@@ -47,13 +46,9 @@ pub(super) async fn maintain(
     let report = |key: &str, failure: Option<String>| match failure {
         Some(why) => {
             let what = format!("continuous backup, {key}: {why}");
-            context.conditions.raise(
-                code::BACKUP_ARCHIVE_DAMAGED,
-                key,
-                Severity::Warning,
-                what,
-                NEXT,
-            );
+            context
+                .conditions
+                .warning(code::BACKUP_ARCHIVE_DAMAGED, key, what, NEXT);
         }
         None => context.conditions.clear(code::BACKUP_ARCHIVE_DAMAGED, key),
     };

@@ -3,7 +3,6 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use strowger_platform::alarms::Severity;
 use strowger_platform::continuous_backup::Progress;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
@@ -79,7 +78,7 @@ pub(super) async fn run(
             let what = format!("continuous backup is {} s behind: {cause}", lag.as_secs());
             context
                 .conditions
-                .raise(code::BACKUP_LAGS, "log", Severity::Critical, what, NEXT);
+                .critical(code::BACKUP_LAGS, "log", what, NEXT);
         }
         let _ = tokio::time::timeout(left.unwrap_or(interval), changes.changed()).await;
     }

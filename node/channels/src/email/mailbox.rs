@@ -3,7 +3,6 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use strowger_platform::alarms::Severity;
 use strowger_platform::failure::{Backoff, redact};
 use strowger_platform::fault::{code, printable};
 use strowger_service::conversation;
@@ -236,7 +235,7 @@ impl Folder {
             format!("{account} cannot download {count} of its e-mails, first UID {uid}: {error}");
         let next =
             "downloads are retried; if this persists, check the unread mail in a mail client";
-        alarms.raise(code::MAIL_UNFETCHED, account, Severity::Warning, what, next);
+        alarms.warning(code::MAIL_UNFETCHED, account, what, next);
     }
 }
 

@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use strowger_core::conversation::Medium;
 use strowger_core::ids::AccountId;
 use strowger_core::site::{SmsAlphabet, SmsProtocol, SmsSpec};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_platform::http_client::parse_json;
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
@@ -41,11 +41,7 @@ impl Callback<'_> {
     pub async fn handle(&self, context: &NodeContext) -> Result<SmsProtocol, ApiError> {
         let denied = || {
             let next = "check the account name, and the `token` parameter or, for Twilio, `callback_url` and the auth token";
-            ApiError(OperatorError::new(
-                code::FORBIDDEN,
-                "SMS callback authentication failed",
-                next,
-            ))
+            ApiError::new(code::FORBIDDEN, "SMS callback authentication failed", next)
         };
         let id = AccountId::new(Medium::Sms, self.account);
         let site = context

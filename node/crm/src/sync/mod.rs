@@ -21,7 +21,6 @@ use strowger_core::site::{Site, SyncSpec};
 use strowger_core::state::command::{Command, CrmChange, SyncUpdate};
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
-use strowger_platform::alarms::Severity;
 use strowger_platform::failure::Backoff;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
@@ -198,7 +197,7 @@ fn tell(context: &NodeContext, jobs: &[SyncJob], told: &mut BTreeSet<CopyName>) 
         let what = format!("CRM sync {} failed: {why}", job.name);
         let next = "check the source, then retry with `strowger customer copy`. Existing customers are kept";
         let (name, conditions) = (job.name.as_str(), &context.conditions);
-        conditions.raise(code::COPY_FAILS, name, Severity::Warning, what, next);
+        conditions.warning(code::COPY_FAILS, name, what, next);
         told.insert(job.name.clone());
     }
 }

@@ -94,7 +94,7 @@ pub(super) async fn run(context: Arc<NodeContext>, budget: ConnectionBudget) {
             let next = "free the port, grant CAP_NET_BIND_SERVICE, or change `port` under [web]";
             context
                 .conditions
-                .raise(code::WEB_LISTENER, SUBJECT, Severity::Critical, what, next);
+                .critical(code::WEB_LISTENER, SUBJECT, what, next);
         } else {
             context.conditions.clear(code::WEB_LISTENER, SUBJECT);
         }

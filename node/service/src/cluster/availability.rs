@@ -10,7 +10,7 @@ use strowger_cluster::Unavailable;
 use strowger_core::encoding::strict;
 use strowger_core::ids::NodeId;
 use strowger_platform::alarms::Severity;
-use strowger_platform::fault::{OperatorError, code, remedy};
+use strowger_platform::fault::{code, remedy};
 use tokio::time::sleep;
 
 use crate::NodeContext;
@@ -32,11 +32,11 @@ pub async fn catch_read_error<T>(work: impl Future<Output = T>) -> Result<T, Api
         .catch_unwind()
         .await
         .map_err(|payload| {
-            ApiError(OperatorError::new(
+            ApiError::new(
                 code::UNDECODABLE,
                 strict::message(payload),
                 UNDECODABLE_NEXT,
-            ))
+            )
         })
 }
 
@@ -55,11 +55,11 @@ impl NodeContext {
             .unavailable()
             .unwrap_or(Unavailable::Installing);
         let what = format!("{} is {state}", NodeId(self.cluster.node()));
-        ApiError(OperatorError::new(
+        ApiError::new(
             code::UNAVAILABLE,
             what,
             format!("use another node; {}", advice(&state)),
-        ))
+        )
     }
 
     /// Runs `work` while the rows are complete. Otherwise it is dropped, and so is a result that it has just produced.
@@ -112,13 +112,8 @@ impl NodeContext {
                 Ok(()) => return,
                 Err(ApiError(fault)) if fault.code == code::UNDECODABLE => {
                     let what = format!("job {name} is stalled: {}", fault.what);
-                    self.conditions.raise(
-                        code::UNDECODABLE,
-                        name,
-                        Severity::Warning,
-                        what,
-                        fault.next,
-                    );
+                    self.conditions
+                        .warning(code::UNDECODABLE, name, what, fault.next);
                     sleep(RETRY_INTERVAL).await;
                 }
                 Err(_) => sleep(RESUME_INTERVAL).await,

@@ -10,7 +10,6 @@ use strowger_cluster::scrub::Scrub;
 use strowger_core::ids::RecordingId;
 use strowger_core::ports::Table;
 use strowger_core::state::engine::store::is_readable;
-use strowger_platform::alarms::Severity;
 use strowger_platform::durable;
 use strowger_platform::fault::code;
 use strowger_recording::scrub::{throttle, verify};
@@ -102,7 +101,7 @@ impl Scrubber {
                         "part of the store cannot be read"
                     };
                     let next = "check the disk and the log; see `strowger explain SW0465`";
-                    conditions.raise(code::SCRUB_STORE, "", Severity::Critical, what, next);
+                    conditions.critical(code::SCRUB_STORE, "", what, next);
                     sleep(RETRY).await;
                 }
             }
@@ -117,13 +116,7 @@ impl Scrubber {
             return conditions.clear(code::UNDECODABLE, "");
         }
         let what = format!("undecodable rows: {}", tables.join(", "));
-        conditions.raise(
-            code::UNDECODABLE,
-            "",
-            Severity::Warning,
-            what,
-            UNDECODABLE_NEXT,
-        );
+        conditions.warning(code::UNDECODABLE, "", what, UNDECODABLE_NEXT);
     }
 
     async fn verify_recordings(&mut self) {
@@ -179,7 +172,7 @@ impl Scrubber {
             );
             let next =
                 "start any node that is down, and check the disk; see `strowger explain SW0466`";
-            conditions.raise(code::SCRUB_RECORDINGS, &key, Severity::Warning, what, next);
+            conditions.warning(code::SCRUB_RECORDINGS, &key, what, next);
         }
         self.save().await;
     }

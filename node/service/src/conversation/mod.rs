@@ -14,7 +14,7 @@ use strowger_core::conversation::{
 use strowger_core::ids::{AccountId, AgentId, AttachmentId, InteractionId};
 use strowger_core::limits::UPLOAD_BYTES;
 use strowger_core::state::command::{Command, Reply};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use tokio::time::timeout;
 
 use crate::commit::{commit, unexpected_reply};
@@ -212,11 +212,11 @@ pub async fn wait_readable(context: &NodeContext, index: u64) {
 
 /// The error for input beyond a size limit.
 pub fn too_large(what: String) -> ApiError {
-    ApiError(OperatorError::new(
+    ApiError::new(
         code::MESSAGE_LIMIT,
         what,
         "shorten the message, or split it",
-    ))
+    )
 }
 
 fn account_row(context: &NodeContext, account: &AccountId) -> Option<AccountRow> {
@@ -232,22 +232,22 @@ fn require_room(context: &NodeContext) -> Result<(), ApiError> {
         return Ok(());
     }
     let next = "free disk space; `strowger doctor` lists the affected nodes";
-    Err(ApiError(OperatorError::new(
+    Err(ApiError::new(
         code::DISK_FULL,
         "the disks are nearly full, so new messages are rejected",
         next,
-    )))
+    ))
 }
 
 /// Commits a change that has no function of its own.
 pub async fn propose(context: &NodeContext, change: Change) -> Result<ConversationReply, ApiError> {
     change.check().map_err(too_large)?;
     if !context.state.read().has_level(2) {
-        return Err(ApiError(OperatorError::new(
+        return Err(ApiError::new(
             code::REFUSED,
             "conversations require feature level 2",
             "upgrade all nodes first",
-        )));
+        ));
     }
     let command = Command::Conversation {
         tenant: tenant_and_site(context)?.0,

@@ -17,7 +17,7 @@ use strowger_core::ports::RowsRead;
 use strowger_core::site::{Numbering, Site};
 use strowger_core::state::command::{Command, CrmChange, Reply};
 use strowger_dialplan::{numbering, phone};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_platform::toml_reader::nearest;
 
 use super::fields;
@@ -49,11 +49,7 @@ pub async fn read_blocking<T: Send + 'static>(
         if let Ok(panic) = error.try_into_panic() {
             strict::propagate(panic);
         }
-        ApiError(OperatorError::new(
-            code::START,
-            what,
-            "check this node's log",
-        ))
+        ApiError::new(code::START, what, "check this node's log")
     })
 }
 

@@ -10,7 +10,7 @@ use axum::http::{HeaderMap, header};
 use strowger_api as api;
 use strowger_core::security::access::Author;
 use strowger_core::site::{Site, TurnSpec};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_platform::turn::ice_server;
 use strowger_platform::webrtc_login::{LASTS_MS, SoftphoneLogin};
 
@@ -168,7 +168,7 @@ pub async fn issue_credentials(
     let Some((extension, site)) = found else {
         let what = "the agent has no extension that accepts registrations";
         let next = "assign the agent an extension that is not a static device (no `contact` in the site file)";
-        return Err(ApiError(OperatorError::new(code::REFUSED, what, next)));
+        return Err(ApiError::new(code::REFUSED, what, next));
     };
     let mut servers = context.servers_for(&site, client.ip().to_canonical(), &headers);
     // Pages begin at different addresses, so that each node has some.

@@ -14,7 +14,7 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Site;
 use strowger_core::state::command::{CrmChange, NewOptOut, TaskChange};
 use strowger_dialplan::phone;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 
 use crate::crm::customers::{propose, read_blocking, tenant_and_site};
 use crate::error::ApiError;
@@ -45,11 +45,7 @@ pub async fn until_checked(context: &NodeContext) -> Result<(), ApiError> {
     let checked = tokio::time::timeout(limits::COMMIT_DEADLINE, host.context.until_dnc_checked());
     checked.await.map_err(|_| {
         let what = "this node is still checking the do-not-call list";
-        ApiError(OperatorError::new(
-            code::BUSY,
-            what,
-            "try again in a few seconds",
-        ))
+        ApiError::new(code::BUSY, what, "try again in a few seconds")
     })
 }
 

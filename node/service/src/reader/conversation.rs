@@ -9,7 +9,7 @@ use strowger_core::conversation::{
     OutboundMessage, WakeTopic, read,
 };
 use strowger_core::ids::{AgentId, InteractionId};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_platform::masking::HIDDEN;
 use tokio::time::{Instant, timeout_at};
 
@@ -150,11 +150,7 @@ impl Reader {
             if Instant::now() > deadline {
                 let next =
                     format!("lower `limit`, or search older conversations with before={before}");
-                return Err(ApiError(OperatorError::new(
-                    code::BUSY,
-                    "the search timed out",
-                    next,
-                )));
+                return Err(ApiError::new(code::BUSY, "the search timed out", next));
             }
             let mut page = read_blocking(&self.context, move |rows| {
                 read::closed_before(rows, before, PAGE)

@@ -10,7 +10,7 @@ use strowger_core::number::E164;
 use strowger_core::ports::RowsRead;
 use strowger_core::site::{FaqEntry, Site};
 use strowger_core::state::command::CrmChange;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 
 use super::Reader;
 use crate::clients::visible_clients;
@@ -175,7 +175,7 @@ async fn questions(
     known.ok_or_else(|| {
         let what = "the FAQ is not available on any reachable node";
         let next = "start the nodes that are down, or reapply the site file";
-        ApiError(OperatorError::new(code::BLOB_MAJORITY, what, next))
+        ApiError::new(code::BLOB_MAJORITY, what, next)
     })
 }
 

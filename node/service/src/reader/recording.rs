@@ -8,7 +8,7 @@ use strowger_core::recording::RecordingRow;
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_core::training::TrainingRow;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_recording::catalog::Catalog;
 use strowger_recording::layout::{Layout, RATE};
 use strowger_recording::opus;
@@ -157,14 +157,14 @@ impl Reader {
 fn silent(id: RecordingId) -> ApiError {
     let what = format!("the audio of {id} is not available on any reachable node");
     let next = "start the nodes that are down; `strowger doctor` reports whether audio is permanently lost";
-    ApiError(OperatorError::new(code::NOT_FOUND, what, next))
+    ApiError::new(code::NOT_FOUND, what, next)
 }
 
 fn unavailable(id: RecordingId, why: &std::io::Error) -> ApiError {
     let what = format!("{id} cannot be read from the archive: {why}");
-    ApiError(OperatorError::new(
+    ApiError::new(
         code::ARCHIVE,
         what,
         "check the archive storage and [archive] in the node file",
-    ))
+    )
 }

@@ -17,7 +17,7 @@ use strowger_core::limits::TOKENS;
 use strowger_core::security::access::{ADMIN, Author, Role, TokenRow};
 use strowger_core::state::State;
 use strowger_core::state::command::{AuthoredCommand, Command};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_platform::masking::Mask;
 use strowger_platform::secrets::verify_secret;
 
@@ -174,7 +174,7 @@ pub fn set_audit_target(thing: &str) {
 /// The refusal of a request without a valid token.
 pub fn unauthorized(what: &str) -> ApiError {
     let next = "log in (`strowger login`), or specify a token file with --token-file or STROWGER_TOKEN_FILE";
-    ApiError(OperatorError::new(code::UNAUTHORIZED, what, next))
+    ApiError::new(code::UNAUTHORIZED, what, next)
 }
 
 /// Requests refused since the start because their token does not permit them, by its name.
@@ -399,7 +399,7 @@ impl NodeContext {
         );
         let next =
             "use a token with the required role and scope; see docs/reference/permissions.md";
-        ApiError(OperatorError::new(code::FORBIDDEN, what, next))
+        ApiError::new(code::FORBIDDEN, what, next)
     }
 }
 

@@ -11,7 +11,7 @@ use strowger_api::Action;
 use strowger_core::ids::ClientName;
 use strowger_core::limits::TOKENS;
 use strowger_core::security::access::Role;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_platform::rate_limit::Buckets;
 
 use super::access_scope::AccessScope;
@@ -68,7 +68,7 @@ impl NodeContext {
         }
         let what = format!("client {client} exceeded its quota of {quota} API requests per minute");
         let next = "retry in a second; use the event stream or a webhook instead of polling";
-        Err(ApiError(OperatorError::new(code::API_QUOTA, what, next)))
+        Err(ApiError::new(code::API_QUOTA, what, next))
     }
 
     /// Counts a command of the present bearer.
@@ -120,6 +120,6 @@ impl NodeContext {
         }
         let what = format!("token {} exceeded the command rate limit", bearer.name);
         let next = "retry in a second; the rate limit is per token";
-        Err(ApiError(OperatorError::new(code::BUSY, what, next)))
+        Err(ApiError::new(code::BUSY, what, next))
     }
 }

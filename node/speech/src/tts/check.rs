@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use strowger_core::site::Prompt;
 use strowger_core::state::{SharedState, State};
-use strowger_platform::alarms::{NodeAlarms, Severity};
+use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::fault::code;
 
 use super::{TtsEngine, TtsError, Utterance};
@@ -35,7 +35,7 @@ pub async fn run(voices: Arc<TtsEngine>, state: SharedState, conditions: NodeAla
         }
         let pause = if let Err(why) = try_all(&voices, &needed).await {
             let what = format!("TTS is unavailable for prompt variables: {why}");
-            conditions.raise(code::SPEECH, KEY, Severity::Warning, what, why.remedy());
+            conditions.warning(code::SPEECH, KEY, what, why.remedy());
             WHILE_FAILING
         } else {
             conditions.clear(code::SPEECH, KEY);

@@ -18,7 +18,7 @@ use strowger_core::call::{CallRow, LegRole, LegRow};
 use strowger_core::ids::{CallId, LegId, NodeId, TrunkName};
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
-use strowger_platform::alarms::{NodeAlarms, Severity};
+use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::fault::code;
 use strowger_sip::message::Uri;
 
@@ -98,13 +98,7 @@ impl Carriers {
                  service addresses; behind NAT, set the public address under `[public]` in the \
                  site file"
             );
-            conditions.raise(
-                code::NO_SOUND,
-                name.as_str(),
-                Severity::Critical,
-                what,
-                next,
-            );
+            conditions.critical(code::NO_SOUND, name.as_str(), what, next);
         }
     }
 }
@@ -147,7 +141,7 @@ impl Soundless {
         let next = format!(
             "open {ports} (UDP) in the firewall, to and from the service addresses, for phones and carriers"
         );
-        conditions.raise(code::NO_SOUND, KEY, Severity::Critical, what, next);
+        conditions.critical(code::NO_SOUND, KEY, what, next);
     }
 }
 

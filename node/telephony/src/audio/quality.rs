@@ -26,7 +26,7 @@ use strowger_core::ids::{CallId, LegId, NodeId, TrunkName};
 use strowger_core::state::{State, TenantKey};
 use strowger_dialplan::party::party;
 use strowger_media::LegStats;
-use strowger_platform::alarms::{NodeAlarms, Severity};
+use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::fault::{code, printable};
 use strowger_statistics::mos::MosHistogram;
 
@@ -378,7 +378,7 @@ impl AudioQualityTracker {
         if let Some(percent) = poor {
             let what = format!("poor audio quality from phones: {percent} % of the last minute");
             let next = "check the network between the phones and this node, and the node's load";
-            conditions.raise(code::SOUNDS_BAD, "", Severity::Warning, what, next);
+            conditions.warning(code::SOUNDS_BAD, "", what, next);
         } else {
             conditions.clear(code::SOUNDS_BAD, "");
         }
@@ -494,7 +494,7 @@ fn alarm(shared: &Shared, one_way: &[OneWayAudio], told: &mut BTreeSet<CallId>) 
         told.insert(one.call);
         let call = one.call.to_string();
         let next = format!("check whether the phone is muted; `strowger call show {call}`");
-        conditions.raise(code::ONE_WAY, call, Severity::Warning, what, next);
+        conditions.warning(code::ONE_WAY, call, what, next);
     }
 }
 

@@ -15,7 +15,6 @@ use strowger_cluster::beat;
 use strowger_core::ids::NodeId;
 use strowger_core::site::FailoverMode;
 use strowger_core::state::State;
-use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_sip::message::format_host;
 use tokio::net::UdpSocket;
@@ -87,15 +86,9 @@ pub async fn run(shared: Arc<Shared>) {
             shared.conditions.clear(code::ADDRESS_SILENT, &key);
         }
         for Held { address, holder } in &closed {
-            shared.conditions.raise(
-                code::ADDRESS_SILENT,
-                address.to_string(),
-                Severity::Critical,
-                format!("{address} on {holder} is not responding to SIP: calls to it fail"),
-                format!(
+            shared.conditions.critical(code::ADDRESS_SILENT, address.to_string(), format!("{address} on {holder} is not responding to SIP: calls to it fail"), format!(
                     "open port {port} in the firewall on {holder}; meanwhile, run `strowger node drain {holder}`"
-                ),
-            );
+                ));
         }
         raised = closed;
     }

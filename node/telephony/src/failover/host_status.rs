@@ -49,7 +49,7 @@ fn tell(shared: &Shared, disk: DiskStatus) {
             "the disk is nearly full ({free_mb} MB left): the node is rejecting new calls and writes"
         );
         let next = "free up disk space; the node resumes automatically";
-        conditions.raise(code::DISK_FULL, "disk", Severity::Critical, what, next);
+        conditions.critical(code::DISK_FULL, "disk", what, next);
     } else {
         conditions.clear(code::DISK_FULL, "disk");
     }

@@ -15,7 +15,6 @@ use strowger_core::limits::UPLOAD_BYTES;
 use strowger_core::state::command::{Command, Reply};
 use strowger_fax::link::Message;
 use strowger_fax::{Modem, Program, Report, Settings};
-use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use tracing::{info, warn};
 
@@ -116,13 +115,9 @@ impl FaxTransfer {
             (Err(error), _) => {
                 let what = format!("the fax of {} was not stored: {error}", self.call);
                 let next = "fix the cause; the sender saw a failure and has to resend";
-                shared.conditions.raise(
-                    code::FAX_LOST,
-                    shared.node.to_string(),
-                    Severity::Warning,
-                    what,
-                    next,
-                );
+                shared
+                    .conditions
+                    .warning(code::FAX_LOST, shared.node.to_string(), what, next);
             }
         }
     }

@@ -14,7 +14,6 @@ use strowger_core::ids::{CallId, LegId};
 use strowger_core::srtp::{MediaKind, Rollover, SrtpKeys};
 use strowger_dialplan::party::party;
 use strowger_media::{Engine, LegStats};
-use strowger_platform::alarms::Severity;
 use strowger_platform::fault::{code, printable};
 use strowger_platform::secrets::Vault;
 use tokio::time::MissedTickBehavior;
@@ -245,7 +244,7 @@ fn alarm(shared: &Shared, unreadable: &[(CallId, LegId)], told: &mut BTreeSet<Ca
         let call = call.to_string();
         let what = format!("cannot decrypt audio from {party}: SRTP key mismatch");
         let next = format!("hang up and restart the phone; `strowger call show {call}`");
-        conditions.raise(code::WRONG_KEY, call, Severity::Warning, what, next);
+        conditions.warning(code::WRONG_KEY, call, what, next);
     }
 }
 

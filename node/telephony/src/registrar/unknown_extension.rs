@@ -14,7 +14,7 @@ use strowger_core::ids::Extension;
 use strowger_core::site::Site;
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
-use strowger_platform::alarms::{NodeAlarms, Severity, wall};
+use strowger_platform::alarms::{NodeAlarms, wall};
 use strowger_platform::egress::is_internal;
 use strowger_platform::fault::{code, printable};
 
@@ -223,7 +223,7 @@ fn tell(conditions: &NodeAlarms, phones: &BTreeMap<Phone, Tried>) {
         }
     };
     let next = "correct the extension on the phone, or add it to the site file";
-    conditions.raise(code::ACCOUNT_UNKNOWN, "", Severity::Warning, what, next);
+    conditions.warning(code::ACCOUNT_UNKNOWN, "", what, next);
 }
 
 /// Learns where phones are, and ends alarms whose cause is over.

@@ -18,7 +18,6 @@ use strowger_core::call::CallRow;
 use strowger_core::call::data::Variables;
 use strowger_core::ids::{CallId, TenantId};
 use strowger_core::site::StreamSpec;
-use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_platform::runtime::SideRuntime;
 use tokio::sync::Notify;
@@ -95,13 +94,9 @@ impl Stream {
         let mut alarms = streams.alarms.lock();
         alarms.insert(key.clone(), Instant::now() + limits::STREAM_ALARM);
         let next = "check the server, and its settings in the site file";
-        self.shared.conditions.raise(
-            code::STREAM_FAILED,
-            key,
-            Severity::Warning,
-            format!("{key}: {reason}"),
-            next,
-        );
+        self.shared
+            .conditions
+            .warning(code::STREAM_FAILED, key, format!("{key}: {reason}"), next);
         streams.raised.notify_one();
     }
 

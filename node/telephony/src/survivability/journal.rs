@@ -13,7 +13,6 @@ use strowger_core::crm::Direction;
 use strowger_core::ids::CallId;
 use strowger_core::state::command::{Command, Reply};
 use strowger_core::state::{decode_row, encode_row};
-use strowger_platform::alarms::Severity;
 use strowger_platform::durable;
 use strowger_platform::fault::code;
 use tokio::task::spawn_blocking;
@@ -81,13 +80,9 @@ fn raise_alarm(shared: &Shared, cdr: &CdrRow) {
             cdr.from, cdr.to
         );
         let next = "send somebody to that phone, and somebody to meet the responders";
-        shared.conditions.raise(
-            code::EMERGENCY_CALL,
-            &cdr.from,
-            Severity::Critical,
-            what,
-            next,
-        );
+        shared
+            .conditions
+            .critical(code::EMERGENCY_CALL, &cdr.from, what, next);
     }
 }
 

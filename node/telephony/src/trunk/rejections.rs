@@ -105,7 +105,7 @@ impl Rejections {
         );
         let next =
             "if it belongs to a carrier, add it to the trunk's `sources` and apply the site file";
-        conditions.raise(code::CALLER_UNNAMED, "", Severity::Warning, what, next);
+        conditions.warning(code::CALLER_UNNAMED, "", what, next);
     }
 
     /// A server of a trunk has shown a certificate that is not accepted, or its far end none.

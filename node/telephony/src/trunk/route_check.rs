@@ -12,7 +12,6 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use strowger_cluster::beat;
 use strowger_core::call::Caller;
-use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_sip::transport::Flow;
 
@@ -78,13 +77,7 @@ pub async fn run(shared: Arc<Shared>) {
                 continue;
             };
             let Route { from, to } = route;
-            shared.conditions.raise(
-                code::NO_ROUTE,
-                route.key(),
-                Severity::Critical,
-                format!("calls from {to} to {from} cannot be answered: this host has no return route ({why})"),
-                format!("fix the route (`ip route get {to}`); meanwhile, run `strowger node drain {node}`"),
-            );
+            shared.conditions.critical(code::NO_ROUTE, route.key(), format!("calls from {to} to {from} cannot be answered: this host has no return route ({why})"), format!("fix the route (`ip route get {to}`); meanwhile, run `strowger node drain {node}`"));
         }
     }
 }

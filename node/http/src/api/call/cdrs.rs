@@ -23,7 +23,7 @@ use strowger_core::site::Site;
 use strowger_core::statistics::counted::DrillDownStat;
 use strowger_core::statistics::statement::StatementFigure;
 use strowger_core::time::TimeMs;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_service::call::cdr_search::facets::{self, Facets};
 use strowger_service::call::cdr_search::{CdrSearchFilter, NumberFilter, Order};
 use strowger_service::clients::billing::StatementCalls;
@@ -126,7 +126,7 @@ fn missing(reader: &Reader, id: &str, call: Option<CallId>) -> ApiError {
             "use an id from the CALL column of `strowger cdr list`",
         )
     };
-    ApiError(OperatorError::new(code::NOT_FOUND, what, next))
+    ApiError::new(code::NOT_FOUND, what, next)
 }
 
 /// The calls of a statement that a request means, if it means one.

@@ -8,7 +8,7 @@ use strowger_core::ids::{Extension, TenantId};
 use strowger_core::security::access::Role;
 use strowger_core::state::command::{Command, Dial, Reply};
 use strowger_dialplan::directory::called_e164;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_service::commit::unexpected_reply;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
@@ -55,7 +55,7 @@ pub async fn dial(
             reader.name
         );
         let next = "omit auto_answer, or use the agent's token";
-        return Err(ApiError(OperatorError::new(code::FORBIDDEN, what, next)));
+        return Err(ApiError::new(code::FORBIDDEN, what, next));
     }
     if to.len() > limits::USER_BYTES_MAX {
         let what = "the number is too long";

@@ -4,7 +4,7 @@ use axum::Json;
 use axum::extract::{Path, Query};
 use strowger_api as api;
 use strowger_api::ops::CallQuery;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_service::error::ApiError;
 use strowger_service::named::JsonResult;
 use strowger_service::reader::Reader;
@@ -28,11 +28,7 @@ pub async fn call(reader: Reader, Path(id): Path<String>) -> JsonResult<api::Cal
     let missing = || {
         let next =
             "use `strowger call list` for live calls and `strowger cdr list` for ended calls";
-        ApiError(OperatorError::new(
-            code::NOT_FOUND,
-            format!("no such live call {id}"),
-            next,
-        ))
+        ApiError::new(code::NOT_FOUND, format!("no such live call {id}"), next)
     };
     let call = reader.call(id.parse().map_err(|_| missing())?).await?;
     call.map(Json).ok_or_else(missing)

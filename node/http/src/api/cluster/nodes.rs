@@ -106,7 +106,7 @@ pub(crate) async fn remove(context: &NodeContext, node: NodeId) -> Result<(), Ap
     if up {
         let what = format!("{node} is up");
         let next = "drain it and stop its daemon before removing it";
-        return Err(ApiError(OperatorError::new(code::REFUSED, what, next)));
+        return Err(ApiError::new(code::REFUSED, what, next));
     }
     match context.cluster.remove(node.0).await {
         // It was removed from the group earlier; the state may still have it.

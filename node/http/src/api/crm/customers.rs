@@ -17,7 +17,7 @@ use strowger_core::ids::{CustomerId, TenantId};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::command::{CrmChange, Reply};
 use strowger_core::state::decode_row;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_platform::masking::Mask;
 use strowger_service::commit::wait_stored;
 use strowger_service::crm::customers::{
@@ -167,11 +167,11 @@ async fn write(
         propose(context, None, change).await?;
     }
     let Reply::Customer { id, version } = reply else {
-        return Err(ApiError(OperatorError::new(
+        return Err(ApiError::new(
             code::OUTCOME_UNKNOWN,
             "unexpected reply from the cluster",
             "check the current state",
-        )));
+        ));
     };
     let who = id.clone();
     let found = wait_stored(context, move |rows| {

@@ -348,7 +348,7 @@ pub async fn erase(
     if !wish.sure && !open.is_empty() {
         let what = format!("this person has open items: {}", open.join("; "));
         let next = "resolve them first, or repeat the request with \"sure\" (--yes)";
-        return Err(ApiError(OperatorError::new(code::ERASURE_OPEN, what, next)));
+        return Err(ApiError::new(code::ERASURE_OPEN, what, next));
     }
     let (mut actions, elsewhere): (Vec<_>, Vec<_>) =
         manual_actions(&subject, None).into_iter().unzip();

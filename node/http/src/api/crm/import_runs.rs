@@ -12,7 +12,7 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::scan::scan_all;
 use strowger_core::state::command::{CrmChange, Reply};
 use strowger_core::state::decode_row;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::commit::unexpected_reply;
 use strowger_service::crm::customers::{
@@ -110,7 +110,7 @@ async fn find(context: &NodeContext, id: String) -> Result<ImportRun, ApiError> 
             "`strowger import list` shows the imports of the last {} days that changed something",
             IMPORT_UNDO_MS / DAY_MS
         );
-        ApiError(OperatorError::new(code::NOT_FOUND, what, next))
+        ApiError::new(code::NOT_FOUND, what, next)
     })
 }
 

@@ -21,7 +21,7 @@ use strowger_core::ids::{CustomerId, KindName, RecordId, TenantId};
 use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
 use strowger_core::state::command::{CrmChange, Reply};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_platform::masking::Mask;
 use strowger_service::commit::{unexpected_reply, wait_stored};
 use strowger_service::crm::customers::{
@@ -431,7 +431,7 @@ pub(crate) async fn history(
                 _ => format!("the history of {what} is not retained that far back"),
             };
             let next = format!("the oldest version dates from {}", oldest.from);
-            return Err(ApiError(OperatorError::new(code::NOT_FOUND, why, next)));
+            return Err(ApiError::new(code::NOT_FOUND, why, next));
         };
         shown.retain(|one| one.version == held.number);
     }

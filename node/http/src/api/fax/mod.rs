@@ -16,7 +16,7 @@ use strowger_core::pbx::dial_plan::{Destination, route};
 use strowger_core::site::Site;
 use strowger_dialplan::numbering;
 use strowger_fax::{Document, FaxError, Program};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_service::commit::internal_error;
 use strowger_service::crm::customers::non_blank;
 use strowger_service::error::ApiError;
@@ -199,7 +199,7 @@ async fn convert(body: Body) -> Result<Document, ApiError> {
         } else {
             code::FAX_UNAVAILABLE
         };
-        ApiError(OperatorError::new(code, error.to_string(), error.remedy()))
+        ApiError::new(code, error.to_string(), error.remedy())
     })
 }
 

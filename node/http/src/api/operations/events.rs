@@ -85,11 +85,11 @@ pub async fn connect(
     })?;
     let place = Place::take(&context, &bearer).ok_or_else(|| {
         let what = "too many event stream connections";
-        ApiError(OperatorError::new(
+        ApiError::new(
             code::BUSY,
             what,
             "close unused connections, or try another node",
-        ))
+        )
     })?;
     let upgrade = upgrade
         // A page offers this one beside its token, and breaks off if it is not taken.

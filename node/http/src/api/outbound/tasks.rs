@@ -14,7 +14,7 @@ use strowger_core::outbound::task::{NewTask, OptOut, Task, TaskState, keys, read
 use strowger_core::state::command::{Command, CrmChange, NewOptOut, Reply, TaskChange, TaskReply};
 use strowger_core::time::TimeMs;
 use strowger_dialplan::{numbering, phone};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_service::commit::{unexpected_reply, wait_stored};
 use strowger_service::crm::customers::{
     invalid_body, non_blank, page_limit, parse_number, propose, read_blocking, tenant_and_site,
@@ -166,11 +166,11 @@ pub async fn convert(
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let task: Task = reader.find(&id)?;
     if !reader.has_level(2) {
-        return Err(ApiError(OperatorError::new(
+        return Err(ApiError::new(
             code::REFUSED,
             "conversions need feature level 2",
             "finish upgrading all nodes",
-        )));
+        ));
     }
     let change = TaskChange::Convert {
         task: task.id,
@@ -198,11 +198,11 @@ fn dnc_client(query: &DncList, reader: &Reader) -> Result<Option<ClientName>, Ap
     let client = reader.requested_client(&*reader.site()?, query.client.as_deref())?;
     if client.is_some() && !reader.has_level(2) {
         let what = "client do-not-call lists need feature level 2";
-        return Err(ApiError(OperatorError::new(
+        return Err(ApiError::new(
             code::REFUSED,
             what,
             "finish upgrading all nodes",
-        )));
+        ));
     }
     Ok(client)
 }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use strowger_api as api;
 use strowger_core::ids::Extension;
 use strowger_core::state::command::Command;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_platform::public_certificate::PublicCertificate;
 use strowger_service::commit::{internal_error, wait_stored};
 use strowger_service::error::ApiError;
@@ -28,11 +28,11 @@ pub async fn install(
 ) -> Result<Json<api::InstalledCertificate>, ApiError> {
     let Some(web) = crate::api::web::configured(&context) else {
         let next = "set `name` under [web] in the site file first";
-        return Err(ApiError(OperatorError::new(
+        return Err(ApiError::new(
             code::REFUSED,
             "the site has no public DNS name",
             next,
-        )));
+        ));
     };
     let invalid = |what: String| {
         ApiError::bad_request(
@@ -67,11 +67,7 @@ pub(crate) fn installed(context: &NodeContext) -> Option<PublicCertificate> {
 
 fn missing() -> ApiError {
     let next = "install one with `strowger certificate install`";
-    ApiError(OperatorError::new(
-        code::NOT_FOUND,
-        "no certificate is installed",
-        next,
-    ))
+    ApiError::new(code::NOT_FOUND, "no certificate is installed", next)
 }
 
 async fn store(context: &NodeContext, plain: Option<Vec<u8>>) -> Result<(), ApiError> {

@@ -12,7 +12,7 @@ use strowger_core::security::access::{Author, Role, TokenRow, TokenSpec};
 use strowger_core::state::command::{Command, Reply};
 use strowger_core::time::TimeMs;
 use strowger_platform::bootstrap;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_platform::secrets::{generate_token_secret, secret_hash};
 use strowger_service::NodeContext;
 use strowger_service::commit::{unexpected_reply, wait_applied};
@@ -37,11 +37,11 @@ pub async fn create(
     reader.authorise_new(&spec)?;
     if (spec.is_client_admin || spec.is_client_agent()) && !reader.has_level(2) {
         let what = "a client's administrators and agents need feature level 2";
-        return Err(ApiError(OperatorError::new(
+        return Err(ApiError::new(
             code::REFUSED,
             what,
             "finish upgrading all nodes",
-        )));
+        ));
     }
     let command = Command::TokenCreate { spec, lasts_ms };
     match reader.commit(&command).await? {

@@ -105,7 +105,7 @@ pub(crate) async fn read_bytes(
     let bytes = bytes.ok_or_else(|| {
         let what = format!("file \"{path}\" is not available on any reachable node");
         let next = "start the nodes that are down";
-        ApiError(OperatorError::new(code::BLOB_MAJORITY, what, next))
+        ApiError::new(code::BLOB_MAJORITY, what, next)
     })?;
     Ok(bytes)
 }

@@ -15,7 +15,7 @@ use strowger_core::site::Site;
 use strowger_core::state::{State, decode_row};
 use strowger_core::statistics::statement::statement_key;
 use strowger_core::time::TimeMs;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::crm::customers::read_blocking;
 use strowger_service::error::ApiError;
@@ -54,11 +54,7 @@ pub(super) async fn check(
         }
         if let Some((data, next)) = obstacle {
             let what = format!("{kind} {name} would pass to another holder, but still has {data}");
-            return Err(ApiError(OperatorError::new(
-                code::NAME_HAS_DATA,
-                what,
-                next,
-            )));
+            return Err(ApiError::new(code::NAME_HAS_DATA, what, next));
         }
         if is_reuse && matches!(handover.kind, NameKind::Agent | NameKind::Queue) {
             warnings.push(format!("{kind} {name} does not inherit the history, users and tokens of the removed one; `strowger site rollback` restores that one"));

@@ -264,11 +264,11 @@ pub(crate) fn require_single_tenant(
     match tenant(&context.state.read()) {
         Some(known) if known != *wanted => {
             let what = format!("this cluster serves tenant {known}, not {wanted}");
-            Err(ApiError(OperatorError::new(
+            Err(ApiError::new(
                 code::REFUSED,
                 what,
                 "use the current tenant name",
-            )))
+            ))
         }
         _ => Ok(()),
     }
@@ -485,11 +485,11 @@ pub(crate) async fn apply(
     let blobs: BTreeSet<_> = site.blobs.keys().copied().collect();
     if !context.blobs.replicate(&context.cluster, &blobs).await {
         let what = "cannot replicate the site's audio files to a quorum of nodes";
-        return Err(ApiError(OperatorError::new(
+        return Err(ApiError::new(
             code::BLOB_MAJORITY,
             what,
             "start the nodes that are down",
-        )));
+        ));
     }
     let site = SiteApply {
         times: strowger_dialplan::business_hours::open_times(&site, context.now()),

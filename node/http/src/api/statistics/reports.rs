@@ -13,7 +13,7 @@ use strowger_core::operations::progress::{ClusterJob, JobCursor};
 use strowger_core::site::{ReportBy, ReportFormat, ReportOf, ReportSpec};
 use strowger_core::time::TimeMs;
 use strowger_delivery::report_files::TempReport;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_platform::masking::Mask;
 use strowger_reporting::reports::{self, ExportContents, ExportTable};
 use strowger_service::error::ApiError;
@@ -93,7 +93,7 @@ pub(crate) async fn file_response(
 ) -> Result<Response, ApiError> {
     let missing = |why: String| {
         let next = "narrow the range, or check this node's log";
-        ApiError(OperatorError::new(code::REPORT_UNWRITTEN, why, next))
+        ApiError::new(code::REPORT_UNWRITTEN, why, next)
     };
     let made = made.map_err(missing)?;
     let bytes = tokio::fs::read(made.path()).await;

@@ -155,11 +155,11 @@ fn totp_step(
 }
 
 fn invalid_credentials(what: &str) -> ApiError {
-    ApiError(OperatorError::new(
+    ApiError::new(
         code::LOGIN_FAILED,
         what,
         "try again, or ask for a reset (`strowger user reset`)",
-    ))
+    )
 }
 
 /// The user with this open invitation.
@@ -171,11 +171,11 @@ pub fn invited_user(context: &NodeContext, secret: &str) -> Result<UserRow, ApiE
             .is_some_and(|(own, expiry)| own == hash && now < expiry)
     });
     user.cloned().ok_or_else(|| {
-        ApiError(OperatorError::new(
+        ApiError::new(
             code::INVITATION_INVALID,
             "the invitation is invalid, expired or already used",
             "ask for a new link (`strowger user reset`)",
-        ))
+        )
     })
 }
 
@@ -258,11 +258,11 @@ pub fn current_user(context: &NodeContext) -> Result<UserRow, ApiError> {
 async fn turn(slots: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, ApiError> {
     match tokio::time::timeout(QUEUE_TIMEOUT, Arc::clone(slots).acquire_owned()).await {
         Ok(Ok(permit)) => Ok(permit),
-        _ => Err(ApiError(OperatorError::new(
+        _ => Err(ApiError::new(
             code::BUSY,
             "too many concurrent logins",
             "try again",
-        ))),
+        )),
     }
 }
 

@@ -180,11 +180,11 @@ async fn with_provider<T: Send + 'static>(
 /// Logs why single sign-on failed, and returns an error without the details.
 pub fn failure(why: &str) -> ApiError {
     tracing::warn!(code = code::SSO_FAILED, why, "single sign-on failed");
-    ApiError(OperatorError::new(
+    ApiError::new(
         code::SSO_FAILED,
         "single sign-on failed",
         "try again; the node's log has the cause",
-    ))
+    )
 }
 
 /// The client of an identity provider.

@@ -10,7 +10,7 @@ use strowger_core::site::Site;
 use strowger_core::state::State;
 use strowger_core::state::command::Command;
 use strowger_dialplan::phone;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_platform::secrets::secret_hash;
 use strowger_service::conversation;
 use strowger_service::conversation::chat_limits::Rate;
@@ -276,11 +276,11 @@ impl Visitor {
             ..
         } = &self.client;
         let refused = |what: String| {
-            ApiError(OperatorError::new(
+            ApiError::new(
                 code::CHAT_CALLBACK,
                 what,
                 "check the number, or send a message",
-            ))
+            )
         };
         check_length("number", number, 1, 32)?;
         let number = phone::parse(&self.client.site()?.numbering, number).map_err(refused)?;

@@ -5,7 +5,7 @@
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderName, header};
 use strowger_core::security::user::SESSION_MS;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_service::error::ApiError;
 
 pub(super) const SESSION: &str = "strowger_session";
@@ -98,9 +98,5 @@ pub(super) fn require_same_origin(headers: &HeaderMap) -> Result<(), ApiError> {
 fn cross_site() -> ApiError {
     let next =
         "send it from the same origin with `X-Requested-With: strowger`, or use a bearer token";
-    ApiError(OperatorError::new(
-        code::CROSS_SITE,
-        "the request failed the CSRF check",
-        next,
-    ))
+    ApiError::new(code::CROSS_SITE, "the request failed the CSRF check", next)
 }

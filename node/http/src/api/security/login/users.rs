@@ -16,7 +16,7 @@ use strowger_core::security::user::{Credential, INVITATION_MS, NewUser, UserChan
 use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
 use strowger_platform::config::oidc::is_loopback_host;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_platform::secrets::{generate_token_secret, secret_hash};
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
@@ -75,11 +75,11 @@ pub async fn add(
     let new = validate(request, tenant, &secret)?;
     reader.authorise_new(&new.access)?;
     if !reader.has_level(2) {
-        return Err(ApiError(OperatorError::new(
+        return Err(ApiError::new(
             code::REFUSED,
             "users need feature level 2",
             "finish upgrading all nodes",
-        )));
+        ));
     }
     let name = new.access.name.clone();
     set_audit_target(&format!("{name} ({})", new.access.role_name()));
