@@ -175,10 +175,10 @@ impl Access {
             .map(Endpoint::parse)
             .collect::<Result<Vec<_>, _>>()?;
         if endpoints.is_empty() || endpoints.len() > limits::ENDPOINTS_MAX {
-            return Err(Failure::Usage {
-                what: format!("--api lists {} nodes", endpoints.len()),
-                next: format!("specify 1 to {}", limits::ENDPOINTS_MAX),
-            });
+            return Err(Failure::usage(
+                format!("--api lists {} nodes", endpoints.len()),
+                format!("specify 1 to {}", limits::ENDPOINTS_MAX),
+            ));
         }
         let roots = ca_file.map(read_roots).transpose()?.unwrap_or_default();
         if roots.is_empty()

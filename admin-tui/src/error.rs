@@ -150,6 +150,19 @@ pub enum Failure {
 }
 
 impl Failure {
+    /// A usage error and its remedy.
+    pub fn usage(what: impl Into<String>, next: impl Into<String>) -> Self {
+        Self::Usage {
+            what: what.into(),
+            next: next.into(),
+        }
+    }
+
+    /// A failure of the terminal or of standard I/O.
+    pub fn terminal(why: impl Into<String>) -> Self {
+        Self::Terminal { why: why.into() }
+    }
+
     /// The exit code.
     pub fn exit(&self) -> Exit {
         match self {

@@ -261,10 +261,10 @@ impl Sheet {
                 .map(|csv| Rows::Csv(Box::new(csv)))
                 .map_err(|error| error.to_string()),
             _ => {
-                return Err(Failure::Usage {
-                    what: format!("{} is neither .xlsx nor .csv", path.display()),
-                    next: "use a file name such as table.xlsx".to_owned(),
-                });
+                return Err(Failure::usage(
+                    format!("{} is neither .xlsx nor .csv", path.display()),
+                    "use a file name such as table.xlsx",
+                ));
             }
         };
         Ok(Self {

@@ -53,15 +53,11 @@ const LAST_COMMAND: Duration = Duration::from_secs(1);
 /// When there is no terminal, or it fails.
 pub fn run(client: Client) -> Result<(), Failure> {
     if !io::stdin().is_terminal() || !io::stdout().is_terminal() {
-        return Err(Failure::Terminal {
-            why: "stdin or stdout is not a TTY".to_owned(),
-        });
+        return Err(Failure::terminal("stdin or stdout is not a TTY"));
     }
     // A command takes as long as the nodes need to agree, and a note may wait behind the one before.
     let commands = client.fork(limits::ANSWER_TIMEOUT)?;
-    let broken = |error: io::Error| Failure::Terminal {
-        why: error.to_string(),
-    };
+    let broken = |error: io::Error| Failure::terminal(error.to_string());
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .enable_all()

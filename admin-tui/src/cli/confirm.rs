@@ -20,9 +20,7 @@ pub fn prompt_yes_no(question: &str) -> Result<bool, Failure> {
     let mut answer = String::new();
     let mut typed = io::stdin().lock().take(limits::ANSWER_LETTERS_MAX);
     let read = typed.read_line(&mut answer);
-    read.map_err(|error| Failure::Terminal {
-        why: format!("cannot read input: {error}"),
-    })?;
+    read.map_err(|error| Failure::terminal(format!("cannot read input: {error}")))?;
     Ok(matches!(answer.trim(), "yes" | "y"))
 }
 

@@ -354,13 +354,13 @@ impl ListDisplayArgs {
             return Ok(());
         };
         let heads: Vec<&str> = shape.table.iter().map(|(head, _)| *head).collect();
-        Err(Failure::Usage {
-            what: format!(
+        Err(Failure::usage(
+            format!(
                 "unknown sort column \"{}\"",
                 self.sort.as_deref().unwrap_or_default()
             ),
-            next: format!("use one of {}", heads.join(", ")),
-        })
+            format!("use one of {}", heads.join(", ")),
+        ))
     }
 
     /// Sorts items. Those without a value come last; equal ones stay as they were.

@@ -335,9 +335,7 @@ impl Session {
 fn print(text: &str) -> Result<Exit, Failure> {
     render::print(text)
         .map(|()| Exit::Done)
-        .map_err(|error| Failure::Terminal {
-            why: format!("cannot write to stdout: {error}"),
-        })
+        .map_err(|error| Failure::terminal(format!("cannot write to stdout: {error}")))
 }
 
 /// A command id that is unique on this machine.
@@ -380,16 +378,10 @@ fn misused(error: &clap::Error) -> Failure {
         None => "strowger --help lists the commands".to_owned(),
     };
     if text.starts_with("error:") {
-        Failure::Usage {
-            what: what.to_owned(),
-            next,
-        }
+        Failure::usage(what, next)
     } else {
         // The subcommand is missing; clap would print its help.
-        Failure::Usage {
-            what: "missing subcommand".to_owned(),
-            next,
-        }
+        Failure::usage("missing subcommand", next)
     }
 }
 

@@ -308,11 +308,10 @@ impl App {
             Verb::Prefer => {
                 let text = with("reserve {call} for which agent?");
                 let items = self.agents(|one| one.state != "signed_out", |one| one.id.clone());
-                Plan::Ask(InputPrompt::new(
+                Plan::Ask(InputPrompt::choice(
                     text,
                     PromptPurpose::Prefer(call),
                     items,
-                    PromptInputMode::None,
                 ))
             }
             Verb::HangUp => Plan::Sure(deed(
@@ -436,12 +435,7 @@ impl App {
             .translations()
             .translate("what is your extension?")
             .to_owned();
-        InputPrompt::new(
-            text,
-            PromptPurpose::Phone(wanted),
-            Vec::new(),
-            PromptInputMode::Text,
-        )
+        InputPrompt::free_text(text, PromptPurpose::Phone(wanted))
     }
 
     fn plan_for_customer(&self, verb: Verb, target: &Target) -> Plan {
@@ -537,12 +531,7 @@ impl App {
                     )
                 });
                 let then = PromptPurpose::Give(id.to_owned());
-                Plan::Ask(InputPrompt::new(
-                    text,
-                    then,
-                    items.collect(),
-                    PromptInputMode::None,
-                ))
+                Plan::Ask(InputPrompt::choice(text, then, items.collect()))
             }
             Verb::Delete => Plan::Sure(UserAction {
                 what: words.format("delete {message}", &[("message", who.as_str())]),
@@ -561,12 +550,7 @@ impl App {
         match (target.kind, verb) {
             (TargetKind::Phone, Verb::Forward) => {
                 let text = with("forward {who} to which number? Leave empty to clear all");
-                Plan::Ask(InputPrompt::new(
-                    text,
-                    PromptPurpose::Forward(who),
-                    Vec::new(),
-                    PromptInputMode::Text,
-                ))
+                Plan::Ask(InputPrompt::free_text(text, PromptPurpose::Forward(who)))
             }
             (TargetKind::Phone, Verb::Silence | Verb::Ring) => {
                 let silent = |on| Action::ExtensionDnd {
@@ -614,12 +598,7 @@ impl App {
                     with("close {who} for how long? E.g. 30m or 2h")
                 };
                 let then = PromptPurpose::Hours { hours: id, open };
-                Plan::Ask(InputPrompt::new(
-                    text,
-                    then,
-                    Vec::new(),
-                    PromptInputMode::Text,
-                ))
+                Plan::Ask(InputPrompt::free_text(text, then))
             }
             (TargetKind::Hours, Verb::Follow) => {
                 let mut known = self.model.hours.iter();
@@ -794,12 +773,7 @@ impl App {
             acts.push(ConsoleKeyAction::Tell(text));
         }
         let text = words.translate("view or command").to_owned();
-        InputPrompt::new(
-            text,
-            PromptPurpose::Command(acts),
-            items,
-            PromptInputMode::None,
-        )
+        InputPrompt::choice(text, PromptPurpose::Command(acts), items)
     }
 
     /// Agents as answers, those first who have been in their state for the longest time.

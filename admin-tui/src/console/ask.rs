@@ -158,6 +158,16 @@ impl InputPrompt {
         }
     }
 
+    /// A prompt that accepts any text.
+    pub fn free_text(text: String, then: PromptPurpose) -> Self {
+        Self::new(text, then, Vec::new(), PromptInputMode::Text)
+    }
+
+    /// A prompt that accepts only one of `items`.
+    pub fn choice(text: String, then: PromptPurpose, items: Vec<PromptChoice>) -> Self {
+        Self::new(text, then, items, PromptInputMode::None)
+    }
+
     /// The answers that contain the typed text, in upper or lower case, each with its place.
     pub fn matching(&self) -> Vec<(usize, &PromptChoice)> {
         let wanted = self.typed.trim().to_lowercase();

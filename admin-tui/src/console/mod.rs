@@ -89,9 +89,7 @@ pub struct ConsoleArgs {
 /// # Errors
 /// When there is no terminal, or it fails, or there is no such language.
 pub fn run(client: Client, wanted: &ConsoleArgs) -> Result<(), Failure> {
-    let broken = |error: io::Error| Failure::Terminal {
-        why: error.to_string(),
-    };
+    let broken = |error: io::Error| Failure::terminal(error.to_string());
     if wanted.texts {
         return crate::render::print(words::EXAMPLE).map_err(broken);
     }
@@ -100,9 +98,7 @@ pub fn run(client: Client, wanted: &ConsoleArgs) -> Result<(), Failure> {
     app.is_read_only = wanted.readonly;
     app.has_browser = has_desktop();
     if !io::stdin().is_terminal() || !io::stdout().is_terminal() {
-        return Err(Failure::Terminal {
-            why: "stdin or stdout is not a TTY".to_owned(),
-        });
+        return Err(Failure::terminal("stdin or stdout is not a TTY"));
     }
     // With a second thread, each event would wake both.
     let runtime = tokio::runtime::Builder::new_current_thread()

@@ -161,9 +161,11 @@ fn place_of(name: &str) -> Option<usize> {
 fn read_file(path: &Path) -> Result<Translations, Failure> {
     let text = std::fs::read_to_string(path).map_err(|error| error.to_string());
     text.and_then(|text| Translations::parse(&text))
-        .map_err(|why| Failure::Usage {
-            what: format!("cannot load language {}: {why}", path.display()),
-            next: "use en, zh or a translation file; see docs/supervisors/console.md".to_owned(),
+        .map_err(|why| {
+            Failure::usage(
+                format!("cannot load language {}: {why}", path.display()),
+                "use en, zh or a translation file; see docs/supervisors/console.md",
+            )
         })
 }
 

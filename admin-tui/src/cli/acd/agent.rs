@@ -181,10 +181,10 @@ fn named(agents: &[Value], wanted: &str, fits: NameMatchMode) -> Result<Option<S
     match found {
         NameMatch::One(id) => Ok(Some(id.to_owned()).filter(|id| id != wanted)),
         NameMatch::Nothing => Ok(None),
-        NameMatch::Several(fitting) => Err(Failure::Usage {
-            what: format!("{} agents match \"{}\"", fitting.len(), sanitise(wanted)),
-            next: format!("specify an ID: {}", sanitise(&format_candidates(&fitting))),
-        }),
+        NameMatch::Several(fitting) => Err(Failure::usage(
+            format!("{} agents match \"{}\"", fitting.len(), sanitise(wanted)),
+            format!("specify an ID: {}", sanitise(&format_candidates(&fitting))),
+        )),
     }
 }
 

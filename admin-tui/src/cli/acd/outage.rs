@@ -88,14 +88,14 @@ pub fn run(session: &Session, verb: OutageVerb) -> Result<Exit, Failure> {
 fn only_outage(session: &Session) -> Result<String, Failure> {
     match session.client.call(ops::outage_list())?.as_slice() {
         [only] => Ok(only.id.clone()),
-        [] => Err(Failure::Usage {
-            what: "no outage is active".to_owned(),
-            next: "it may have expired; see `strowger outage list`".to_owned(),
-        }),
-        all => Err(Failure::Usage {
-            what: format!("{} outages are active", all.len()),
-            next: "give an ID from `strowger outage list`".to_owned(),
-        }),
+        [] => Err(Failure::usage(
+            "no outage is active",
+            "it may have expired; see `strowger outage list`",
+        )),
+        all => Err(Failure::usage(
+            format!("{} outages are active", all.len()),
+            "give an ID from `strowger outage list`",
+        )),
     }
 }
 
@@ -105,9 +105,11 @@ fn read(path: &Path) -> Result<OutageFile, Failure> {
     let mut bytes = Vec::new();
     File::open(path)
         .and_then(|file| file.take(limit).read_to_end(&mut bytes))
-        .map_err(|error| Failure::Usage {
-            what: format!("cannot read {}: {error}", path.display()),
-            next: "give --file the path of an audio file".to_owned(),
+        .map_err(|error| {
+            Failure::usage(
+                format!("cannot read {}: {error}", path.display()),
+                "give --file the path of an audio file",
+            )
         })?;
     Ok(OutageFile {
         name: path

@@ -40,9 +40,11 @@ pub fn run(session: &Session, mut args: LogArgs) -> Result<Exit, Failure> {
                 if !print(&log)? || !args.follow {
                     return Ok(Exit::Done);
                 }
-                args.from = until.ok_or_else(|| Failure::Usage {
-                    what: "the node does not support --follow".to_owned(),
-                    next: "upgrade all nodes first".to_owned(),
+                args.from = until.ok_or_else(|| {
+                    Failure::usage(
+                        "the node does not support --follow",
+                        "upgrade all nodes first",
+                    )
                 })?;
                 is_reconnecting = false;
             }

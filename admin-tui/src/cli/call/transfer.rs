@@ -27,9 +27,7 @@ pub fn run(session: &Session, action: Action, wait: bool) -> Result<Exit, Failur
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
-        .map_err(|error| Failure::Terminal {
-            why: format!("cannot start the async runtime: {error}"),
-        })?;
+        .map_err(|error| Failure::terminal(format!("cannot start the async runtime: {error}")))?;
     let client = &session.client;
     let node = client.endpoint(client.attached());
     // Before the command, since a busy phone refuses at once.

@@ -118,10 +118,10 @@ fn drain(session: &Session, id: &str, within: Duration) -> Result<Exit, Failure>
 fn remove(session: &Session, id: &str, force: bool) -> Result<Exit, Failure> {
     let node = session.client.call(ops::node_show(id))?;
     if !force && node.state == "up" && node.calls > 0 {
-        return Err(Failure::Usage {
-            what: format!("{id} is up and has {} active calls", node.calls),
-            next: "drain it first, or add --force".to_owned(),
-        });
+        return Err(Failure::usage(
+            format!("{id} is up and has {} active calls", node.calls),
+            "drain it first, or add --force",
+        ));
     }
     session.act(Action::NodeRemove {
         node: id.to_owned(),

@@ -400,8 +400,8 @@ fn delete(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
             &session.client.call(ops::interaction_delete(id).json())?,
         );
     }
-    Err(Failure::Usage {
-        what: "the deletion was not confirmed".to_owned(),
-        next: "add --yes".to_owned(),
-    })
+    Err(Failure::usage(
+        "the deletion was not confirmed",
+        "add --yes",
+    ))
 }

@@ -287,9 +287,11 @@ pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
 /// A change such as `product=WM-7`.
 fn pair(change: &str) -> Result<(&str, &str), Failure> {
     let pair = change.split_once('=').filter(|(key, _)| !key.is_empty());
-    pair.ok_or_else(|| Failure::Usage {
-        what: format!("invalid assignment \"{change}\""),
-        next: "use KEY=VALUE, such as product=WM-7; KEY= clears a value".to_owned(),
+    pair.ok_or_else(|| {
+        Failure::usage(
+            format!("invalid assignment \"{change}\""),
+            "use KEY=VALUE, such as product=WM-7; KEY= clears a value",
+        )
     })
 }
 

@@ -271,13 +271,13 @@ fn named(customers: &[Value], wanted: &str) -> Result<Option<String>, Failure> {
     match NameMatch::resolve(wanted, known) {
         NameMatch::One(id) => Ok(Some(id.to_owned())),
         NameMatch::Nothing => Ok(None),
-        NameMatch::Several(fitting) => Err(Failure::Usage {
-            what: format!("{} customers match \"{}\"", fitting.len(), sanitise(wanted)),
-            next: format!(
+        NameMatch::Several(fitting) => Err(Failure::usage(
+            format!("{} customers match \"{}\"", fitting.len(), sanitise(wanted)),
+            format!(
                 "specify an ID: {}; `strowger customer list --name` lists all matches",
                 sanitise(&format_candidates(&fitting))
             ),
-        }),
+        )),
     }
 }
 
@@ -344,10 +344,10 @@ fn edit(
     };
     for change in changes {
         let Some((key, text)) = change.split_once('=').filter(|(key, _)| !key.is_empty()) else {
-            return Err(Failure::Usage {
-                what: format!("invalid assignment \"{change}\""),
-                next: "use KEY=VALUE, such as tier=vip; KEY= clears a value".to_owned(),
-            });
+            return Err(Failure::usage(
+                format!("invalid assignment \"{change}\""),
+                "use KEY=VALUE, such as tier=vip; KEY= clears a value",
+            ));
         };
         patch.set(key, text);
     }

@@ -51,11 +51,10 @@ pub fn export_data(session: &Session, person: PersonArgs, file: &Path) -> Result
 pub fn erase(session: &Session, person: PersonArgs, sure: bool) -> Result<Exit, Failure> {
     if !sure {
         if !is_interactive() {
-            return Err(Failure::Usage {
-                what: "erasure is irreversible and cannot be confirmed without a terminal"
-                    .to_owned(),
-                next: "verify the person with `strowger customer show`, then add --yes".to_owned(),
-            });
+            return Err(Failure::usage(
+                "erasure is irreversible and cannot be confirmed without a terminal",
+                "verify the person with `strowger customer show`, then add --yes",
+            ));
         }
         let people = match &person.number {
             Some(address) if person.unlinked => {

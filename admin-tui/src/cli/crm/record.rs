@@ -194,10 +194,10 @@ fn set(
     };
     for change in changes {
         let Some((key, text)) = change.split_once('=').filter(|(key, _)| !key.is_empty()) else {
-            return Err(Failure::Usage {
-                what: format!("invalid assignment \"{change}\""),
-                next: "use KEY=VALUE, such as price=499; KEY= clears a value".to_owned(),
-            });
+            return Err(Failure::usage(
+                format!("invalid assignment \"{change}\""),
+                "use KEY=VALUE, such as price=499; KEY= clears a value",
+            ));
         };
         let filled = Some(text.to_owned()).filter(|text| !text.is_empty());
         match key {

@@ -49,10 +49,10 @@ pub fn run(session: &Session, verb: SegmentVerb) -> Result<Exit, Failure> {
             let mut segments = segments.into_iter().flatten();
             match segments.find(|one| one["name"] == name) {
                 Some(one) => session.one(&shape::CUSTOMER_SEGMENT, one),
-                None => Err(Failure::Usage {
-                    what: format!("unknown segment {name}"),
-                    next: "see `strowger segment list`".to_owned(),
-                }),
+                None => Err(Failure::usage(
+                    format!("unknown segment {name}"),
+                    "see `strowger segment list`",
+                )),
             }
         }
         SegmentVerb::Values => {

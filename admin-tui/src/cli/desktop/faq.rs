@@ -121,13 +121,13 @@ fn check(file: &Path) -> Result<(), Failure> {
     if ending.is_some_and(|ending| ending.eq_ignore_ascii_case("csv")) {
         return Ok(());
     }
-    Err(Failure::Usage {
-        what: format!(
+    Err(Failure::usage(
+        format!(
             "unsupported file type {}: the FAQ format is CSV",
             file.display()
         ),
-        next: "use a file name such as faq.csv".to_owned(),
-    })
+        "use a file name such as faq.csv",
+    ))
 }
 
 #[cfg(test)]

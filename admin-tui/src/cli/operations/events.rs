@@ -16,9 +16,7 @@ pub fn run(session: &Session, from: &str, limit: Option<u64>) -> Result<Exit, Fa
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
-        .map_err(|error| Failure::Terminal {
-            why: format!("cannot start the async runtime: {error}"),
-        })?;
+        .map_err(|error| Failure::terminal(format!("cannot start the async runtime: {error}")))?;
     // People read times by the site's clock, programs in UTC.
     let zone = match session.output {
         Output::Table => session.zone(),

@@ -251,9 +251,11 @@ fn list(session: &Session, args: ListArgs) -> Result<Exit, Failure> {
 fn evaluation(review: &ReviewDetail, args: &ScoreArgs) -> Result<NewEvaluation, Failure> {
     let mut given = BTreeMap::new();
     for word in &args.ratings {
-        let invalid = |problem: &str| Failure::Usage {
-            what: format!("{problem} rating \"{word}\""),
-            next: "give each criterion once, such as greeting=yes solution=4 hold=na".to_owned(),
+        let invalid = |problem: &str| {
+            Failure::usage(
+                format!("{problem} rating \"{word}\""),
+                "give each criterion once, such as greeting=yes solution=4 hold=na",
+            )
         };
         let (name, value) = word.split_once('=').ok_or_else(|| invalid("invalid"))?;
         let criterion = review.form.criteria.iter().find(|one| one.name == name);

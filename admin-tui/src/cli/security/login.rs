@@ -87,9 +87,7 @@ pub fn run(output: Output, given: &CredentialFiles, login: &LoginArgs) -> Result
         }
     };
     let printed = render::print(&answer);
-    printed.map_err(|error| Failure::Terminal {
-        why: format!("cannot write to stdout: {error}"),
-    })?;
+    printed.map_err(|error| Failure::terminal(format!("cannot write to stdout: {error}")))?;
     Ok(Exit::Done)
 }
 
@@ -152,13 +150,12 @@ fn trusted(endpoint: &Endpoint, known: Option<&str>) -> Result<CertificateDer<'s
         None if files::is_saved_ca(&authority) => true,
         None if io::stdin().is_terminal() => agreed(endpoint, &found)?,
         None => {
-            return Err(Failure::Usage {
-                what: format!(
+            return Err(Failure::usage(
+                format!(
                     "cannot confirm the CA fingerprint of {endpoint} without a terminal: {found}"
                 ),
-                next: "pass the expected value with --fingerprint, or ca.pem with --ca-file"
-                    .to_owned(),
-            });
+                "pass the expected value with --fingerprint, or ca.pem with --ca-file",
+            ));
         }
     };
     if is_right {
@@ -199,9 +196,7 @@ fn agreed(endpoint: &Endpoint, found: &str) -> Result<bool, Failure> {
 }
 
 fn unanswered(error: &io::Error) -> Failure {
-    Failure::Terminal {
-        why: format!("cannot read input: {error}"),
-    }
+    Failure::terminal(format!("cannot read input: {error}"))
 }
 
 /// The token from a pipe, or typed without being shown.
@@ -215,9 +210,11 @@ fn ask_token() -> Result<Token, Failure> {
         piped.read_to_string(&mut text).map(|_| ())
     };
     read.map_err(|error| unanswered(&error))?;
-    Token::parse(&text).map_err(|why| Failure::Usage {
-        what: format!("invalid token: {why}"),
-        next: "enter the contents of admin.token, or use --token-file or --user".to_owned(),
+    Token::parse(&text).map_err(|why| {
+        Failure::usage(
+            format!("invalid token: {why}"),
+            "enter the contents of admin.token, or use --token-file or --user",
+        )
     })
 }
 

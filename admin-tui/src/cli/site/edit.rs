@@ -154,10 +154,10 @@ pub(crate) fn run_in(session: &Session, section: &str, verb: ObjectVerb) -> Resu
     let (op, object) = match verb {
         ObjectVerb::Add(object) => (EditOp::Create, object),
         ObjectVerb::Set(object) if object.values.is_empty() => {
-            return Err(Failure::Usage {
-                what: "no KEY=VALUE specified".to_owned(),
-                next: format!("`strowger site explain {section}` lists the keys"),
-            });
+            return Err(Failure::usage(
+                "no KEY=VALUE specified",
+                format!("`strowger site explain {section}` lists the keys"),
+            ));
         }
         ObjectVerb::Set(object) => (EditOp::Update, object),
         ObjectVerb::Remove { name, options } => (

@@ -342,7 +342,7 @@ impl Questions<'_> {
             let mut answer = String::new();
             let read = self.input.read_line(&mut answer);
             if !matches!(read, Ok(length) if length > 0) {
-                return Err(misused(
+                return Err(Failure::usage(
                     "input ended before setup was complete",
                     "pass the values as flags",
                 ));
@@ -384,13 +384,6 @@ const USUAL_NUMBERS: [&str; 4] = ["4008", "4000", "8000", "100"];
 
 fn usual_name(known: &Known) -> String {
     known.tenant("name").unwrap_or("company").to_owned()
-}
-
-fn misused(what: impl Into<String>, next: &str) -> Failure {
-    Failure::Usage {
-        what: what.into(),
-        next: next.to_owned(),
-    }
 }
 
 impl Plan {
@@ -447,7 +440,7 @@ fn named(what: &str, name: &str) -> Result<String, Failure> {
         return Ok(name.to_owned());
     }
     let what = format!("invalid {what} \"{name}\"");
-    Err(misused(what, "use letters, digits and . - _ + * #"))
+    Err(Failure::usage(what, "use letters, digits and . - _ + * #"))
 }
 
 /// The company's name as the site file takes it: what does not fit becomes a hyphen.
@@ -463,7 +456,7 @@ fn checked_domain(domain: &str) -> Result<(), Failure> {
     let letters = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
     if domain.is_empty() || !domain.bytes().all(letters) {
         let what = format!("invalid domain \"{domain}\"");
-        return Err(misused(what, "use a domain such as example.com"));
+        return Err(Failure::usage(what, "use a domain such as example.com"));
     }
     Ok(())
 }
@@ -498,7 +491,7 @@ fn number(wanted: Option<&str>, people: &ExtensionRoster) -> Result<String, Fail
             .filter(|number| !people.contains(number));
         let free = free.next().copied();
         return free.map(str::to_owned).ok_or_else(|| {
-            misused(
+            Failure::usage(
                 "all default main numbers are in use as extensions",
                 "choose one with --number",
             )
@@ -512,11 +505,14 @@ fn number(wanted: Option<&str>, people: &ExtensionRoster) -> Result<String, Fail
     let is_number = digits.bytes().all(|byte| byte.is_ascii_digit());
     if digits.is_empty() || digits.len() > 32 || !is_number {
         let what = format!("invalid number \"{wanted}\"");
-        return Err(misused(what, "use a number such as +4930123450"));
+        return Err(Failure::usage(what, "use a number such as +4930123450"));
     }
     if people.contains(&number) {
         let what = format!("{number} is already an extension");
-        return Err(misused(what, "choose another number or other extensions"));
+        return Err(Failure::usage(
+            what,
+            "choose another number or other extensions",
+        ));
     }
     Ok(number)
 }
@@ -529,7 +525,7 @@ fn place(wanted: &[String], known: &Known) -> Result<Place, Failure> {
     for address in wanted {
         let Ok(parsed) = address.trim().parse::<std::net::Ipv4Addr>() else {
             let what = format!("invalid IPv4 address \"{address}\"");
-            return Err(misused(
+            return Err(Failure::usage(
                 what,
                 "use the form --address 192.0.2.10,192.0.2.20",
             ));

@@ -224,10 +224,10 @@ fn channels(session: &Session, asked: &StatsArgs, channel: Option<&str>) -> Resu
     query.extend(times.into_iter().flatten());
     if let Some(file) = &asked.file {
         if let Some(name) = channel.or(subject.name) {
-            return Err(Failure::Usage {
-                what: "--file exports all channels".to_owned(),
-                next: format!("omit {name}, or use --output csv"),
-            });
+            return Err(Failure::usage(
+                "--file exports all channels",
+                format!("omit {name}, or use --output csv"),
+            ));
         }
         return write(session, &query, file);
     }
@@ -399,10 +399,10 @@ fn calls(
         "queue" => selection.queue = name,
         "tenant" => {}
         _ => {
-            return Err(Failure::Usage {
-                what: format!("cannot list calls for {} statistics", subject.of),
-                next: "use --agent ID or --queue NAME".to_owned(),
-            });
+            return Err(Failure::usage(
+                format!("cannot list calls for {} statistics", subject.of),
+                "use --agent ID or --queue NAME",
+            ));
         }
     }
     // All intervals are the same one here: it begins where the figures begin.
@@ -429,9 +429,11 @@ fn write(
     let ending = file.extension().unwrap_or_default();
     let mut formats = ["xlsx", "csv"].into_iter();
     let format = formats.find(|format| ending.eq_ignore_ascii_case(format));
-    let format = format.ok_or_else(|| Failure::Usage {
-        what: format!("unsupported file type {}", file.display()),
-        next: "use .xlsx or .csv".to_owned(),
+    let format = format.ok_or_else(|| {
+        Failure::usage(
+            format!("unsupported file type {}", file.display()),
+            "use .xlsx or .csv",
+        )
     })?;
     let request = ops::statistics_export()
         .params(query)

@@ -116,9 +116,11 @@ fn format_of(file: &Path) -> Result<&'static str, Failure> {
     let ending = file.extension().unwrap_or_default();
     let mut formats = ["html", "xlsx"].into_iter();
     let format = formats.find(|format| ending.eq_ignore_ascii_case(format));
-    format.ok_or_else(|| Failure::Usage {
-        what: format!("unsupported file type {}", file.display()),
-        next: "use .html or .xlsx".to_owned(),
+    format.ok_or_else(|| {
+        Failure::usage(
+            format!("unsupported file type {}", file.display()),
+            "use .html or .xlsx",
+        )
     })
 }
 

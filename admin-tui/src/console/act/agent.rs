@@ -4,7 +4,7 @@ use strowger_api::Action;
 
 use super::{Plan, UserAction, deed, item};
 use crate::console::app::App;
-use crate::console::ask::{InputPrompt, PromptChoice, PromptInputMode, PromptPurpose};
+use crate::console::ask::{InputPrompt, PromptChoice, PromptPurpose};
 use crate::console::keys::Verb;
 use crate::console::target::{Target, TargetKind};
 use crate::console::views::target_name;
@@ -31,11 +31,10 @@ impl App {
                     return Plan::Sure(self.pause(&agent, "supervisor"));
                 }
                 let text = words.format("Not ready reason for {who}", &[("who", who.as_str())]);
-                Plan::Ask(InputPrompt::new(
+                Plan::Ask(InputPrompt::choice(
                     text,
                     PromptPurpose::Pause(agent),
                     items,
-                    PromptInputMode::None,
                 ))
             }
             Verb::Ready => {
@@ -68,12 +67,7 @@ impl App {
             Verb::Message => {
                 let text = words.format("message to {who}", &[("who", who.as_str())]);
                 let then = PromptPurpose::Message(agent);
-                Plan::Ask(InputPrompt::new(
-                    text,
-                    then,
-                    Vec::new(),
-                    PromptInputMode::Text,
-                ))
+                Plan::Ask(InputPrompt::free_text(text, then))
             }
             Verb::HelpSeen => {
                 let what = words.format(

@@ -9,7 +9,7 @@ use strowger_api::{Agent, SiteObjects, ops};
 use super::{Plan, UserAction, WriteRequest, item};
 use crate::cli::setting_text;
 use crate::console::app::{App, Effect, Mode};
-use crate::console::ask::{InputPrompt, PromptChoice, PromptInputMode, PromptPurpose};
+use crate::console::ask::{InputPrompt, PromptChoice, PromptPurpose};
 use crate::console::form::job::{Job, Outcome};
 use crate::console::form::layout::{self, Layout};
 use crate::console::form::{Form, REMOVE};
@@ -350,11 +350,10 @@ impl App {
 }
 
 fn ask(text: String, choice: Choice, items: Vec<PromptChoice>) -> Plan {
-    Plan::Ask(InputPrompt::new(
+    Plan::Ask(InputPrompt::choice(
         text,
         PromptPurpose::Config(choice),
         items,
-        PromptInputMode::None,
     ))
 }
 

@@ -5,7 +5,7 @@ use strowger_api::{ConversationCommand, ops};
 
 use super::{Plan, UserAction, WriteRequest, item};
 use crate::console::app::App;
-use crate::console::ask::{InputPrompt, PromptInputMode, PromptPurpose};
+use crate::console::ask::{InputPrompt, PromptPurpose};
 use crate::console::keys::Verb;
 use crate::console::target::{Target, TargetKind};
 use crate::console::views::target_name;
@@ -57,11 +57,10 @@ impl App {
                     )
                 }));
                 let text = fill(english("transfer {who} to which agent or queue?"));
-                return Plan::Ask(InputPrompt::new(
+                return Plan::Ask(InputPrompt::choice(
                     text,
                     PromptPurpose::TransferConversation(id.to_owned()),
                     items,
-                    PromptInputMode::None,
                 ));
             }
             _ => return self.no_plan(),

@@ -6,7 +6,7 @@ use strowger_api::ops;
 
 use super::{Plan, UserAction, WriteRequest};
 use crate::console::app::{App, Effect, Mode, Notice};
-use crate::console::ask::{InputPrompt, PromptInputMode, PromptPurpose};
+use crate::console::ask::{InputPrompt, PromptPurpose};
 use crate::console::target::{Target, TargetKind};
 use crate::console::views::target_name;
 use crate::error::{self, Failure};
@@ -21,12 +21,7 @@ impl App {
             &[("call", who.as_str())],
         );
         let then = PromptPurpose::Mark(call.id.clone());
-        Plan::Ask(InputPrompt::new(
-            text,
-            then,
-            Vec::new(),
-            PromptInputMode::Text,
-        ))
+        Plan::Ask(InputPrompt::free_text(text, then))
     }
 
     /// Adds a finished call to the review list.

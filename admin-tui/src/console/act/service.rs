@@ -108,12 +108,7 @@ impl App {
             &[("case", who)],
         );
         let then = PromptPurpose::Serve(CustomerAction::Date(id.to_owned()));
-        Plan::Ask(InputPrompt::new(
-            text,
-            then,
-            Vec::new(),
-            PromptInputMode::Text,
-        ))
+        Plan::Ask(InputPrompt::free_text(text, then))
     }
 
     /// Asks when the call of a task, or the one that was promised for a case, is to be made.
@@ -124,12 +119,7 @@ impl App {
             &[("who", who.as_str())],
         );
         let then = PromptPurpose::Serve(then);
-        Plan::Ask(InputPrompt::new(
-            text,
-            then,
-            Vec::new(),
-            PromptInputMode::Text,
-        ))
+        Plan::Ask(InputPrompt::free_text(text, then))
     }
 
     /// Asks for the step to which a case goes on; the one that follows is the first to choose.
@@ -155,7 +145,7 @@ impl App {
         let items = steps.map(|step| item(&step.title, &step.title)).collect();
         let then = PromptPurpose::Serve(CustomerAction::Advance(case.id.clone()));
         let text = with("next step for {case}");
-        Plan::Ask(InputPrompt::new(text, then, items, PromptInputMode::None))
+        Plan::Ask(InputPrompt::choice(text, then, items))
     }
 
     /// Agents, teams and queues as owners of a case.
@@ -200,7 +190,7 @@ impl App {
         let who = target_name(&self.model, target);
         let text = words.format("add {who} to which campaign?", &[("who", who.as_str())]);
         let then = PromptPurpose::Serve(CustomerAction::List(target.clone()));
-        Plan::Ask(InputPrompt::new(text, then, items, PromptInputMode::None))
+        Plan::Ask(InputPrompt::choice(text, then, items))
     }
 
     /// Plans what is done for a customer after an answer.

@@ -414,7 +414,7 @@ fn exchange(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
             ("used", used.as_str()),
             ("all", all.as_str()),
         ];
-        let text = look.words.format("trunk {trunk} {used} of {all}", &values);
+        let text = look.format("trunk {trunk} {used} of {all}", &values);
         let text = text::sanitise(&text).into_owned();
         let is_bad = trunk.state == "down" || trunk.off || trunk.in_use >= trunk.channels;
         let tone = if is_bad { Tone::Warn } else { Tone::Plain };

@@ -3,7 +3,7 @@
 use strowger_api::{Agent, BoardAgent};
 
 use super::{
-    Line, ViewContext, agent_label, agent_tone, alarms, call, calls, field, heading, outcomes,
+    Line, ViewContext, agent_label, agent_tone, alarms, call, calls, heading, outcomes,
     short_label, starred,
 };
 use crate::console::grid::{
@@ -73,19 +73,19 @@ fn why(look: &ViewContext<'_>, agent: &BoardAgent) -> String {
     let limit = agent.limit_ms.map(text::duration).unwrap_or_default();
     let values = [("reason", reason), ("limit", limit.as_str())];
     match agent.why.as_str() {
-        "pause_over" => look.words.format("{reason} (max {limit})", &values),
+        "pause_over" => look.format("{reason} (max {limit})", &values),
         "help" if reason.is_empty() => look.translate("needs help").to_owned(),
-        "help" => look.words.format("needs help: {reason}", &values),
+        "help" => look.format("needs help: {reason}", &values),
         "hold" => {
             let text = look.translate("caller on hold");
             with_party(look, agent, text)
         }
-        "long_talk" => with_party(look, agent, &look.words.format("typical: {limit}", &values)),
-        "pause_follows" => look.words.format("next: {reason}", &values),
+        "long_talk" => with_party(look, agent, &look.format("typical: {limit}", &values)),
+        "pause_follows" => look.format("next: {reason}", &values),
         "sign_out_follows" => look.translate("signing out").to_owned(),
         "missed" => {
             let times = reason.trim_start_matches(|letter: char| !letter.is_ascii_digit());
-            look.words.format("no answer {times}×", &[("times", times)])
+            look.format("no answer {times}×", &[("times", times)])
         }
         _ => look.translate(reason).to_owned(),
     }
@@ -127,10 +127,9 @@ fn remark(look: &ViewContext<'_>, agent: &Agent) -> Cell {
     let caller = remote_party(look, agent);
     let next = match (&agent.next_pause, agent.next_sign_out) {
         (_, true) => Some(look.translate("signing out").to_owned()),
-        (Some(reason), _) => Some(
-            look.words
-                .format("next: Not ready ({reason})", &[("reason", reason.as_str())]),
-        ),
+        (Some(reason), _) => {
+            Some(look.format("next: Not ready ({reason})", &[("reason", reason.as_str())]))
+        }
         (None, false) => agent.reason.clone(),
     };
     let parts: Vec<String> = caller.into_iter().chain(next).collect();
@@ -152,7 +151,7 @@ pub(super) fn remote_party(look: &ViewContext<'_>, agent: &Agent) -> Option<Stri
     // The agent's phone is up, and rings at the other end.
     let calls = agent.state == "talking" && !party.talks;
     Some(if calls {
-        look.words.format("out: {who}", &[("who", who.as_str())])
+        look.format("out: {who}", &[("who", who.as_str())])
     } else {
         who
     })
@@ -167,32 +166,21 @@ pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let mut lines = vec![heading(&agent_label(agent.name.as_deref(), id))];
     lines.extend(alarms::for_agent(look, id));
     lines.extend([
-        field(
-            look.translate("state"),
+        look.field(
+            "state",
             text_cell(&look.display_state(&agent.state)).tone(agent_tone(&agent.state)),
         ),
-        field(
-            look.translate("duration"),
-            duration_cell(look.since(&agent.since_at)),
-        ),
-        field(
-            look.translate("since"),
-            text_cell(&look.model.local_time(&agent.since_at)),
-        ),
-        field(look.translate("details"), remark(look, agent)),
-        field(
-            look.translate("extension"),
-            optional_text_cell(agent.extension.as_deref()),
-        ),
-        field(look.translate("calls answered"), number_cell(agent.calls)),
-        field(
-            look.translate("team"),
-            optional_text_cell(agent.team.as_deref()),
-        ),
+        look.field("duration", duration_cell(look.since(&agent.since_at))),
+        look.field("since", text_cell(&look.model.local_time(&agent.since_at))),
+        look.field("details", remark(look, agent)),
+        look.field("extension", optional_text_cell(agent.extension.as_deref())),
+        look.field("calls answered", number_cell(agent.calls)),
+        look.field("team", optional_text_cell(agent.team.as_deref())),
     ]);
     let queues = agent.queues.iter();
     lines.extend(queues.map(|queue| {
-        field(look.translate("queue"), text_cell(queue)).of(TargetKind::Queue, queue)
+        look.field("queue", text_cell(queue))
+            .of(TargetKind::Queue, queue)
     }));
     if let Some(call) = &agent.call {
         let mut call = call::party_lines(look, call);

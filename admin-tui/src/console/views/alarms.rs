@@ -7,7 +7,7 @@ use super::campaigns::CAMPAIGN_IDLE;
 use super::talks::{CALLS_UNWRITTEN, REPORT_MISSING};
 use super::targets::{CANARY_ROLLED_BACK, TARGET_BREACHED};
 use super::{
-    Line, ViewContext, field, heading, name_of, percent, plain, short_label, target_name, wrapped,
+    Line, ViewContext, heading, name_of, percent, plain, short_label, target_name, wrapped,
 };
 use crate::console::grid::{
     Column, Grid, Row, Tone, duration_cell, left, number_cell, right, row, text_cell,
@@ -92,7 +92,7 @@ fn goal_row(look: &ViewContext<'_>, late: &BelowGoal<'_>) -> Row {
         ("level", level.as_str()),
         ("goal", goal.as_str()),
     ];
-    let what = look.words.format(
+    let what = look.format(
         "{queue}: service level {level} in the last 30 minutes, goal {goal}",
         &values,
     );
@@ -183,7 +183,7 @@ fn tasks(look: &ViewContext<'_>) -> Vec<Row> {
     let names = names.join(", ");
     let values = [("n", count.as_str()), ("names", names.as_str())];
     let messages = (messages > 0).then(|| {
-        let what = look.words.format("new voicemail: {n} ({names})", &values);
+        let what = look.format("new voicemail: {n} ({names})", &values);
         (
             View::Mailboxes,
             what,
@@ -194,9 +194,7 @@ fn tasks(look: &ViewContext<'_>) -> Vec<Row> {
     let number_of = unreached.to_string();
     let callers = (unreached > 0).then(|| {
         let values = [("n", number_of.as_str())];
-        let what = look
-            .words
-            .format("abandoned callers not yet reached: {n}", &values);
+        let what = look.format("abandoned callers not yet reached: {n}", &values);
         (
             View::Unreached,
             what,
@@ -208,7 +206,7 @@ fn tasks(look: &ViewContext<'_>) -> Vec<Row> {
     let conversations = (waiting > 0).then(|| {
         let count = waiting.to_string();
         let values = [("n", count.as_str())];
-        let what = look.words.format("conversations waiting: {n}", &values);
+        let what = look.format("conversations waiting: {n}", &values);
         (
             View::Conversations,
             what,
@@ -305,7 +303,7 @@ fn sentences(look: &ViewContext<'_>, alarm: &Alarm) -> (String, String) {
         ("pauses", pauses.as_str()),
     ];
     let own = |key: &str, english: &str| match look.words.find(key) {
-        Some(_) => look.words.format(key, &values),
+        Some(_) => look.format(key, &values),
         None => english.to_owned(),
     };
     let next = own(&format!("{} next", alarm.code), next_step(alarm));
@@ -319,9 +317,7 @@ fn sentences(look: &ViewContext<'_>, alarm: &Alarm) -> (String, String) {
     let what = own(&key, &alarm.what);
     match &alarm.acknowledged_by {
         Some(by) => {
-            let by = look
-                .words
-                .format("acknowledged by {who}", &[("who", by.as_str())]);
+            let by = look.format("acknowledged by {who}", &[("who", by.as_str())]);
             (format!("✓ {what}"), format!("{by}; {next}"))
         }
         None => (what, next),
@@ -348,7 +344,7 @@ fn over(look: &ViewContext<'_>, wanted: &str) -> Line {
     };
     let about_name = target_name(look.model, &Target::new(kind, about));
     let values = [("about", about_name.as_str())];
-    let text = look.words.format("alarm cleared: {about}", &values);
+    let text = look.format("alarm cleared: {about}", &values);
     plain(&text).of(kind, about)
 }
 
@@ -376,11 +372,8 @@ pub fn detail(look: &ViewContext<'_>, wanted: &str) -> Vec<Line> {
     let severity = text_cell(look.translate(&alarm.severity)).tone(tone(alarm));
     lines.extend([
         heading(&alarm.code),
-        field(look.translate("severity"), severity),
-        field(
-            look.translate("duration"),
-            duration_cell(look.since(&alarm.since_at)),
-        ),
+        look.field("severity", severity),
+        look.field("duration", duration_cell(look.since(&alarm.since_at))),
     ]);
     lines
 }

@@ -51,40 +51,41 @@ pub fn party_lines(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         let who = std::iter::once(who.as_str()).chain(tier);
         let who = who.collect::<Vec<_>>().join("  ");
         lines.push(
-            field(look.translate("customer"), text_cell(&who)).of(TargetKind::Customer, customer),
+            look.field("customer", text_cell(&who))
+                .of(TargetKind::Customer, customer),
         );
     }
-    lines.push(field(
-        look.translate("number"),
-        text_cell(super::calls::external_number(call)),
-    ));
+    lines.push(look.field("number", text_cell(super::calls::external_number(call))));
     if let Some(agent) = &call.agent {
         let who = agent_label(name_of(look.model, Some(agent)), agent);
-        lines.push(field(look.translate("agent"), text_cell(&who)).of(TargetKind::Agent, agent));
+        lines.push(
+            look.field("agent", text_cell(&who))
+                .of(TargetKind::Agent, agent),
+        );
     }
     if let Some(queue) = &call.queue {
-        lines.push(field(look.translate("queue"), text_cell(queue)).of(TargetKind::Queue, queue));
+        lines.push(
+            look.field("queue", text_cell(queue))
+                .of(TargetKind::Queue, queue),
+        );
     }
     lines.extend([
-        field(
-            look.translate("state"),
+        look.field(
+            "state",
             text_cell(&look.display_state(&call.state)).tone(tone(call)),
         ),
-        field(
-            look.translate("duration"),
-            duration_cell(look.since(&call.started_at)),
-        ),
+        look.field("duration", duration_cell(look.since(&call.started_at))),
     ]);
     let waited = call.wait_ms;
-    lines.extend(waited.map(|waited| field(look.translate("wait"), duration_cell(Some(waited)))));
+    lines.extend(waited.map(|waited| look.field("wait", duration_cell(Some(waited)))));
     if call.position.is_some() || call.parked_at.is_some() {
-        lines.push(field(look.translate("position"), position_cell(call)));
+        lines.push(look.field("position", position_cell(call)));
     }
     let menu = call.menu.as_deref();
-    lines.extend(menu.map(|menu| field(look.translate("IVR"), text_cell(menu))));
+    lines.extend(menu.map(|menu| look.field("IVR", text_cell(menu))));
     lines.extend(call.listeners.iter().map(|one| {
         let how = format!("{} ({})", one.extension, look.display_state(&one.mode));
-        field(look.translate("monitored by"), text_cell(&how))
+        look.field("monitored by", text_cell(&how))
     }));
     let recording = call.recording.as_deref();
     lines.extend(recording.map(|state| {
@@ -93,7 +94,7 @@ pub fn party_lines(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
             "paused" => look.translate("recording paused"),
             _ => look.translate("caller opted out"),
         };
-        field(look.translate("recording"), text_cell(state))
+        look.field("recording", text_cell(state))
     }));
     for (name, parties) in [
         (look.translate("no audio from"), &call.sound.no_sound_from),
@@ -111,18 +112,21 @@ fn technical(look: &ViewContext<'_>, call: &Call) -> Vec<Line> {
     let anchored = format!("{} epoch {}", call.address, call.epoch);
     let mut lines = vec![
         heading(look.translate("Technical details")),
-        field(look.translate("call"), text_cell(&call.id)),
-        field(look.translate("from"), text_cell(&call.from)),
-        field(look.translate("to"), text_cell(&call.to)),
-        field(
-            look.translate("started"),
+        look.field("call", text_cell(&call.id)),
+        look.field("from", text_cell(&call.from)),
+        look.field("to", text_cell(&call.to)),
+        look.field(
+            "started",
             text_cell(&look.model.local_time(&call.started_at)),
         ),
     ];
     if let Some(node) = &call.node {
-        lines.push(field(look.translate("node"), text_cell(node)).of(TargetKind::Node, node));
+        lines.push(
+            look.field("node", text_cell(node))
+                .of(TargetKind::Node, node),
+        );
     }
-    lines.push(field(look.translate("address"), text_cell(&anchored)));
+    lines.push(look.field("address", text_cell(&anchored)));
     for leg in &call.legs {
         let mut parties = call.parties.iter();
         let is_transcoded = parties.any(|party| party.leg == leg.id && party.transcoded);
@@ -153,10 +157,10 @@ fn sound_line(look: &ViewContext<'_>, quality: &Quality) -> Line {
     if let (Some(mos), Some(worst)) = (quality.mos, quality.mos_worst) {
         let (mos, worst) = (mos.to_string(), worst.to_string());
         let values = [("mos", mos.as_str()), ("worst", worst.as_str())];
-        parts.push(look.words.format("MOS {mos} (worst {worst})", &values));
+        parts.push(look.format("MOS {mos} (worst {worst})", &values));
     }
     let mut part = |text: &str, value: Option<String>| {
-        let value = value.map(|value| look.words.format(text, &[("value", value.as_str())]));
+        let value = value.map(|value| look.format(text, &[("value", value.as_str())]));
         parts.extend(value);
     };
     let ms = |ms: Option<u64>| ms.map(|ms| format!("{ms} ms"));
@@ -181,19 +185,10 @@ fn leg_lines(look: &ViewContext<'_>, leg: &Leg, codec: Option<&str>) -> [Line; 6
     let answered = answered.map(|time| look.model.local_time(time));
     [
         heading(&title),
-        field(
-            look.translate("state"),
-            text_cell(&look.display_state(&leg.state)),
-        ),
-        field(look.translate("codec"), optional_text_cell(codec)),
-        field(
-            look.translate("remote"),
-            optional_text_cell(leg.remote.as_deref()),
-        ),
-        field(
-            look.translate("answered"),
-            optional_text_cell(answered.as_deref()),
-        ),
+        look.field("state", text_cell(&look.display_state(&leg.state))),
+        look.field("codec", optional_text_cell(codec)),
+        look.field("remote", optional_text_cell(leg.remote.as_deref())),
+        look.field("answered", optional_text_cell(answered.as_deref())),
         field("Call-ID", text_cell(&leg.sip_call_id)),
     ]
 }

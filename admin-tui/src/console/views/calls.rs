@@ -39,9 +39,9 @@ pub fn stuck(look: &ViewContext<'_>) -> Grid {
         let ago = ago.unwrap_or_default();
         let values = [("party", party.as_str()), ("time", ago.as_str())];
         let odd = match call.why.as_str() {
-            "no_sound_from" => look.words.format("no audio from {party}, {time}", &values),
-            "no_sound_to" => look.words.format("no audio to {party}", &values),
-            _ => look.words.format("on hold for {time}", &values),
+            "no_sound_from" => look.format("no audio from {party}, {time}", &values),
+            "no_sound_to" => look.format("no audio to {party}", &values),
+            _ => look.format("on hold for {time}", &values),
         };
         let who = outsider(call.name.as_deref(), &call.from);
         let cells = vec![text_cell(&who), text_cell(&odd).tone(Tone::Warn)];

@@ -26,22 +26,19 @@ pub(super) fn lines(look: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
         .as_deref()
         .map(wrapped)
         .unwrap_or_default();
-    lines.push(field(
-        look.translate("progress"),
+    lines.push(look.field(
+        "progress",
         cell(&progress(campaign.done + campaign.never, campaign.all)),
     ));
     if let Some(max) = campaign.lines {
-        lines.push(field(
-            look.translate("lines in use"),
-            cell(&progress(campaign.dialling, max)),
-        ));
+        lines.push(look.field("lines in use", cell(&progress(campaign.dialling, max))));
     }
     lines.extend(pacing(look, campaign));
     lines.extend(counts(look, look.translate("AMD"), &results.amd));
     lines.extend(counts(look, look.translate("delivery"), &results.messages));
     if let Some(rate) = results.conversion {
-        lines.push(field(
-            look.translate("conversion"),
+        lines.push(look.field(
+            "conversion",
             cell(&format!(
                 "{rate}  {}/{}",
                 results.converted, campaign.reached
@@ -70,7 +67,7 @@ fn pacing(look: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
         ("ready", ready.as_str()),
         ("surplus", surplus.as_str()),
     ];
-    let pace = look.words.format(
+    let pace = look.format(
         "{ringing} ringing, {ready} Ready, {surplus} surplus allowed",
         &values,
     );
@@ -86,8 +83,8 @@ fn pacing(look: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
     );
     let tone = if rate > limit { Tone::Bad } else { Tone::Plain };
     vec![
-        field(look.translate("pacing"), cell(&pace)),
-        field(look.translate("abandon rate"), cell(&abandoned).tone(tone)),
+        look.field("pacing", cell(&pace)),
+        look.field("abandon rate", cell(&abandoned).tone(tone)),
     ]
 }
 
@@ -153,7 +150,7 @@ fn survey(look: &ViewContext<'_>, results: &CampaignResults) -> Vec<Line> {
     lines.extend(
         results
             .quota
-            .map(|quota| field(look.translate("quota"), cell(&progress(complete, quota)))),
+            .map(|quota| look.field("quota", cell(&progress(complete, quota)))),
     );
     for one in &results.answers {
         let answer = one

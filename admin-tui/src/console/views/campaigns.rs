@@ -109,8 +109,7 @@ fn opens(look: &ViewContext<'_>, campaign: &Campaign) -> String {
     match next.and_then(|time| look.until(time)) {
         Some(left) => {
             let span = look.format_duration(left);
-            look.words
-                .format("opens in {time}", &[("time", span.as_str())])
+            look.format("opens in {time}", &[("time", span.as_str())])
         }
         None => look.translate("outside hours").to_owned(),
     }
@@ -127,28 +126,28 @@ pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     };
     let mut lines = vec![heading(title(campaign))];
     lines.extend(alarm_lines(look, CAMPAIGN_IDLE, name));
-    lines.push(field(look.translate("state"), self::state(look, campaign)));
+    lines.push(look.field("state", self::state(look, campaign)));
     lines.extend(campaign_live::lines(look, campaign));
     lines.push(figure(look.translate("due"), "due", campaign.due));
     if campaign.later > 0 {
-        lines.push(field(
-            look.translate("scheduled"),
-            number_cell(campaign.later),
-        ));
+        lines.push(look.field("scheduled", number_cell(campaign.later)));
     }
     lines.extend([
         figure(look.translate("dialling"), "dialling", campaign.dialling),
         figure(look.translate("awaiting retry"), "again", campaign.again),
-        field(look.translate("remaining"), number_cell(campaign.left)),
+        look.field("remaining", number_cell(campaign.left)),
         figure(look.translate("done"), "done", campaign.done),
         figure(look.translate("do not call"), "never", campaign.never),
-        field(look.translate("total"), number_cell(campaign.all)),
-        field(look.translate("reached"), number_cell(campaign.reached)),
-        field(look.translate("calls today"), today(campaign)),
+        look.field("total", number_cell(campaign.all)),
+        look.field("reached", number_cell(campaign.reached)),
+        look.field("calls today", today(campaign)),
         hours(look, campaign),
     ]);
     if let Some(queue) = &campaign.queue {
-        lines.push(field(look.translate("queue"), cell(queue)).of(TargetKind::Queue, queue));
+        lines.push(
+            look.field("queue", cell(queue))
+                .of(TargetKind::Queue, queue),
+        );
     }
     if let Some(rule) = &campaign.when {
         lines.push(heading(look.translate("Selection rule")));
@@ -165,8 +164,9 @@ fn hours(look: &ViewContext<'_>, campaign: &Campaign) -> Line {
     let next = next.map(|time| look.model.local_time(time));
     let next = next.unwrap_or_else(|| "-".to_owned());
     let values = [("hours", campaign.hours.as_str()), ("time", next.as_str())];
-    let told = look.words.format("{hours}, next change {time}", &values);
-    field(look.translate("hours"), cell(&told)).of(TargetKind::List, View::Hours.title())
+    let told = look.format("{hours}, next change {time}", &values);
+    look.field("hours", cell(&told))
+        .of(TargetKind::List, View::Hours.title())
 }
 
 /// How far the rule of a campaign has looked at customers.
@@ -179,9 +179,7 @@ fn round(look: &ViewContext<'_>, campaign: &Campaign) -> Option<Line> {
         ("made", made.as_str()),
         ("time", at.as_str()),
     ];
-    let told = look
-        .words
-        .format("{time}: {n} evaluated, {made} new tasks", &values);
+    let told = look.format("{time}: {n} evaluated, {made} new tasks", &values);
     Some(plain(&told))
 }
 
@@ -263,28 +261,23 @@ pub fn task(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let due = look.model.local_time(&task.due_at);
     let agent = task.agent.as_deref();
     let agent = agent.map(|id| agent_display_name(look.model, id));
-    let who = field(look.translate("customer"), cell(&person(task)));
+    let who = look.field("customer", cell(&person(task)));
     let mut lines = vec![
         heading(&person(task)),
         match &task.customer {
             Some(customer) => who.of(TargetKind::Customer, customer),
             None => who,
         },
-        field(look.translate("number"), cell(&task.number)),
-        field(look.translate("campaign"), cell(&campaign)).of(TargetKind::Campaign, &task.campaign),
-        field(
-            look.translate("state"),
-            cell(&look.scoped_state_label("task", &task.state)),
-        ),
-        field(look.translate("not before"), cell(&due)),
-        field(
-            look.translate("scheduled by"),
-            optional_text_cell(agent.as_deref()),
-        ),
+        look.field("number", cell(&task.number)),
+        look.field("campaign", cell(&campaign))
+            .of(TargetKind::Campaign, &task.campaign),
+        look.field("state", cell(&look.scoped_state_label("task", &task.state))),
+        look.field("not before", cell(&due)),
+        look.field("scheduled by", optional_text_cell(agent.as_deref())),
     ];
     lines.extend(campaign_live::response(look, task));
     if let Some(case) = &task.case {
-        lines.push(field(look.translate("case"), cell(case)).of(TargetKind::Case, case));
+        lines.push(look.field("case", cell(case)).of(TargetKind::Case, case));
     }
     for (title, told) in [
         (look.translate("Reason"), &task.why),
@@ -335,7 +328,7 @@ pub fn dry_run(look: &ViewContext<'_>, campaign: &str) -> Vec<Line> {
         ("found", found.as_str()),
         ("callable", callable.as_str()),
     ];
-    let told = look.words.format(
+    let told = look.format(
         "{found} of {n} customers match, {callable} would be called",
         &values,
     );
@@ -351,7 +344,7 @@ pub fn dry_run(look: &ViewContext<'_>, campaign: &str) -> Vec<Line> {
         lines.push(plain(&told).of(TargetKind::Customer, &person.customer));
         if let Some(hindrance) = &person.hindrance {
             let values = [("why", hindrance.as_str())];
-            let told = look.words.format("skipped: {why}", &values);
+            let told = look.format("skipped: {why}", &values);
             lines.push(styled(cell(&format!("    {told}")).tone(Tone::Warn)));
         }
         lines.extend(person.why.iter().flat_map(|why| indented(why)));

@@ -26,18 +26,12 @@ pub fn card(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let owner = customer.owner.as_deref();
     let owner = owner.map(|id| agent_display_name(look.model, id));
     lines.extend([
-        field(
-            look.translate("tier"),
+        look.field(
+            "tier",
             optional_text_cell(customer.tier.as_deref().or(by_rule)),
         ),
-        field(
-            look.translate("numbers"),
-            cell(&customer.numbers.join("  ")),
-        ),
-        field(
-            look.translate("owner"),
-            optional_text_cell(owner.as_deref()),
-        ),
+        look.field("numbers", cell(&customer.numbers.join("  "))),
+        look.field("owner", optional_text_cell(owner.as_deref())),
     ]);
     let fields = customer.fields.iter();
     lines.extend(fields.map(|(name, value)| field(&text::sanitise(name), cell(value))));
@@ -73,13 +67,13 @@ fn advice(look: &ViewContext<'_>, standing: &ComputedProfile) -> Vec<Line> {
             ask => ask,
         };
         let values = [("question", question)];
-        lines.extend(wrapped(&look.words.format("to ask: {question}", &values)));
+        lines.extend(wrapped(&look.format("to ask: {question}", &values)));
     }
     for known in &standing.unconfirmed {
         let value = known.value.as_deref().unwrap_or_default();
         let values = [("title", known.title.as_str()), ("value", value)];
         lines.extend(wrapped(
-            &look.words.format("to confirm: {title} {value}", &values),
+            &look.format("to confirm: {title} {value}", &values),
         ));
     }
     lines

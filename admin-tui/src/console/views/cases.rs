@@ -98,10 +98,10 @@ fn next_date(look: &ViewContext<'_>, case: &Case) -> Cell {
     let span = look.format_duration(left.unwrap_or(late));
     let values = [("time", span.as_str())];
     let said = match (left, is_call) {
-        (Some(_), true) => look.words.format("call in {time}", &values),
-        (Some(_), false) => look.words.format("in {time}", &values),
-        (None, true) => look.words.format("call {time} late", &values),
-        (None, false) => look.words.format("{time} late", &values),
+        (Some(_), true) => look.format("call in {time}", &values),
+        (Some(_), false) => look.format("in {time}", &values),
+        (None, true) => look.format("call {time} late", &values),
+        (None, false) => look.format("{time} late", &values),
     };
     let tone = match left {
         None => Tone::Bad,
@@ -174,37 +174,25 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     if !case.subject.is_empty() {
         lines.extend(wrapped(&case.subject));
     }
-    let who = field(look.translate("customer"), cell(&customer(case)));
+    let who = look.field("customer", cell(&customer(case)));
     lines.push(match &case.customer {
         Some(customer) => who.of(TargetKind::Customer, customer),
         None => who,
     });
-    let due = field(look.translate("due date"), moment(&case.due_at));
+    let due = look.field("due date", moment(&case.due_at));
     lines.extend([
-        field(
-            look.translate("number"),
-            optional_text_cell(case.call_back_to.as_deref()),
-        ),
-        field(look.translate("state"), state(look, case)),
-        field(look.translate("next deadline"), next_date(look, case)),
+        look.field("number", optional_text_cell(case.call_back_to.as_deref())),
+        look.field("state", state(look, case)),
+        look.field("next deadline", next_date(look, case)),
         due,
-        field(look.translate("callback due"), moment(&case.call_back_at)),
-        field(look.translate("assigned to"), owner(look, case)),
-        field(
-            look.translate("step"),
-            optional_text_cell(case.step.as_deref()),
-        ),
-        field(look.translate("step due"), moment(&case.step_due_at)),
-        field(
-            look.translate("opened"),
-            moment(&Some(case.opened_at.clone())),
-        ),
+        look.field("callback due", moment(&case.call_back_at)),
+        look.field("assigned to", owner(look, case)),
+        look.field("step", optional_text_cell(case.step.as_deref())),
+        look.field("step due", moment(&case.step_due_at)),
+        look.field("opened", moment(&Some(case.opened_at.clone()))),
     ]);
     if case.reopened > 0 {
-        lines.push(field(
-            look.translate("reopened"),
-            number_cell(case.reopened),
-        ));
+        lines.push(look.field("reopened", number_cell(case.reopened)));
     }
     lines.extend(fields(look, case));
     lines.push(heading(look.translate("Notes")));

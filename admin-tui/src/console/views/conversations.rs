@@ -6,8 +6,7 @@ use strowger_api::{Conversation, ConversationMessage, Explanation, MessageProble
 
 use super::queues::percent_cell;
 use super::{
-    LINE_WIDTH, Line, ViewContext, field, heading, name_of, outsider, plain, short_label, styled,
-    wrapped,
+    LINE_WIDTH, Line, ViewContext, heading, name_of, outsider, plain, short_label, styled, wrapped,
 };
 use crate::console::grid::{
     Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_text_cell,
@@ -199,8 +198,8 @@ fn state(look: &ViewContext<'_>, conversation: &Conversation) -> Cell {
         conversation.state.as_str(),
         conversation.waits_for.as_deref(),
     ) {
-        ("active", _) => return text_cell(&look.words.format("handled by {agent}", &values)),
-        ("offered", _) => return text_cell(&look.words.format("offered to {agent}", &values)),
+        ("active", _) => return text_cell(&look.format("handled by {agent}", &values)),
+        ("offered", _) => return text_cell(&look.format("offered to {agent}", &values)),
         ("closed", _) => return text_cell(&look.scoped_state_label("case", "closed")),
         (_, Some("closed_hours")) => look.translate("outside business hours"),
         (_, Some("no_queue")) => look.translate("its queue was removed"),
@@ -236,29 +235,28 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let mut lines = vec![
         heading(&format!("{}  {}", party(one), one.subject)),
         plain(&format!("{}  {}", one.account, one.id)),
-        field(look.translate("address"), text_cell(&one.address)),
-        field(look.translate("state"), state(look, one)),
-        field(look.translate("queue"), text_cell(&one.queue)),
+        look.field("address", text_cell(&one.address)),
+        look.field("state", state(look, one)),
+        look.field("queue", text_cell(&one.queue)),
     ];
     lines.extend(
         one.claimed
             .iter()
-            .map(|claimed| field(look.translate("unverified"), text_cell(claimed))),
+            .map(|claimed| look.field("unverified", text_cell(claimed))),
     );
-    lines.extend(
-        one.customer.iter().map(|id| {
-            field(look.translate("customer"), text_cell(id)).of(TargetKind::Customer, id)
-        }),
-    );
+    lines.extend(one.customer.iter().map(|id| {
+        look.field("customer", text_cell(id))
+            .of(TargetKind::Customer, id)
+    }));
     lines.extend(
         one.case
             .iter()
-            .map(|id| field(look.translate("case"), text_cell(id)).of(TargetKind::Case, id)),
+            .map(|id| look.field("case", text_cell(id)).of(TargetKind::Case, id)),
     );
     lines.extend(
         one.outcome
             .iter()
-            .map(|outcome| field(look.translate("outcome"), text_cell(outcome))),
+            .map(|outcome| look.field("outcome", text_cell(outcome))),
     );
     lines.push(heading(look.translate("Latest messages")));
     lines.extend(
@@ -322,16 +320,14 @@ fn message_lines(look: &ViewContext<'_>, message: &ConversationMessage) -> Vec<L
         message
             .attachments
             .iter()
-            .map(|file| field(look.translate("attachment"), text_cell(&file.name))),
+            .map(|file| look.field("attachment", text_cell(&file.name))),
     );
     lines
 }
 
 fn offer_lines(look: &ViewContext<'_>, offer: &Explanation) -> Vec<Line> {
     let agents = offer.winners.join(", ");
-    let offered = look
-        .words
-        .format("offered to {agent}", &[("agent", agents.as_str())]);
+    let offered = look.format("offered to {agent}", &[("agent", agents.as_str())]);
     let mut lines = wrapped(&format!(
         "{} {offered} ({})",
         look.model.local_time(&offer.at),

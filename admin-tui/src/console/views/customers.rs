@@ -2,9 +2,7 @@
 
 use strowger_api::{AbandonedCaller, Customer};
 
-use super::{
-    Line, ViewContext, agent_label, agent_tone, field, heading, name_of, outsider, short_label,
-};
+use super::{Line, ViewContext, agent_label, agent_tone, heading, name_of, outsider, short_label};
 use crate::console::grid::{
     Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_text_cell, right,
     row, text_cell,
@@ -75,28 +73,26 @@ pub fn abandoned_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     };
     let mut lines = vec![
         heading(&outsider(caller.name.as_deref(), &caller.from)),
-        field(look.translate("number"), text_cell(&caller.from)),
-        field(look.translate("abandons"), number_cell(caller.times)),
-        field(
-            look.translate("total wait"),
-            duration_cell(Some(caller.waited_ms)),
-        ),
-        field(
-            look.translate("first abandon"),
+        look.field("number", text_cell(&caller.from)),
+        look.field("abandons", number_cell(caller.times)),
+        look.field("total wait", duration_cell(Some(caller.waited_ms))),
+        look.field(
+            "first abandon",
             text_cell(&look.model.local_time(&caller.since_at)),
         ),
-        field(
-            look.translate("last abandon"),
+        look.field(
+            "last abandon",
             text_cell(&look.model.local_time(&caller.last_at)),
         ),
-        field(look.translate("queue"), text_cell(&caller.queue))
+        look.field("queue", text_cell(&caller.queue))
             .of(TargetKind::Queue, &caller.queue),
-        field(look.translate("status"), present(look, caller)),
+        look.field("status", present(look, caller)),
     ];
     if let Some(customer) = &caller.customer {
         let who = outsider(caller.name.as_deref(), customer);
         lines.push(
-            field(look.translate("customer"), text_cell(&who)).of(TargetKind::Customer, customer),
+            look.field("customer", text_cell(&who))
+                .of(TargetKind::Customer, customer),
         );
     }
     lines
@@ -131,26 +127,17 @@ pub fn callback_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         .map(|time| look.model.local_time(time));
     vec![
         heading(&outsider(callback.name.as_deref(), &callback.number)),
-        field(look.translate("number"), text_cell(&callback.number)),
-        field(
-            look.translate("state"),
-            text_cell(&look.display_state(&callback.state)),
-        ),
-        field(look.translate("queue"), text_cell(&callback.queue))
+        look.field("number", text_cell(&callback.number)),
+        look.field("state", text_cell(&look.display_state(&callback.state))),
+        look.field("queue", text_cell(&callback.queue))
             .of(TargetKind::Queue, &callback.queue),
-        field(
-            look.translate("requested at"),
+        look.field(
+            "requested at",
             text_cell(&look.model.local_time(&callback.taken_at)),
         ),
-        field(look.translate("attempts"), number_cell(callback.attempts)),
-        field(
-            look.translate("next attempt"),
-            optional_text_cell(next.as_deref()),
-        ),
-        field(
-            look.translate("agent"),
-            optional_text_cell(callback.agent.as_deref()),
-        ),
+        look.field("attempts", number_cell(callback.attempts)),
+        look.field("next attempt", optional_text_cell(next.as_deref())),
+        look.field("agent", optional_text_cell(callback.agent.as_deref())),
     ]
 }
 

@@ -2,7 +2,7 @@
 
 use strowger_api::{Hours, Registration};
 
-use super::{Line, ViewContext, field, heading};
+use super::{Line, ViewContext, heading};
 use crate::console::grid::{Column, Grid, Tone, left, optional_text_cell, row, text_cell};
 use crate::console::target::TargetKind;
 use crate::console::words::english;
@@ -48,14 +48,11 @@ pub fn phone(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     };
     vec![
         heading(&phone.extension),
-        field(look.translate("contact"), text_cell(&phone.contact)),
-        field(look.translate("transport"), text_cell(&phone.transport)),
-        field(
-            look.translate("node"),
-            optional_text_cell(phone.node.as_deref()),
-        ),
-        field(
-            look.translate("expires"),
+        look.field("contact", text_cell(&phone.contact)),
+        look.field("transport", text_cell(&phone.transport)),
+        look.field("node", optional_text_cell(phone.node.as_deref())),
+        look.field(
+            "expires",
             text_cell(&look.model.local_time(&phone.expires_at)),
         ),
     ]
@@ -108,19 +105,10 @@ pub fn hours_detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     };
     vec![
         heading(name),
-        field(
-            look.translate("state"),
-            text_cell(look.translate(state(hours))),
-        ),
-        field(look.translate("next change"), moment(&hours.next_change_at)),
-        field(
-            look.translate("override until"),
-            moment(&hours.overridden_until_at),
-        ),
-        field(look.translate("time zone"), text_cell(&hours.timezone)),
-        field(
-            look.translate("numbers"),
-            text_cell(&hours.numbers.join(" ")),
-        ),
+        look.field("state", text_cell(look.translate(state(hours)))),
+        look.field("next change", moment(&hours.next_change_at)),
+        look.field("override until", moment(&hours.overridden_until_at)),
+        look.field("time zone", text_cell(&hours.timezone)),
+        look.field("numbers", text_cell(&hours.numbers.join(" "))),
     ]
 }

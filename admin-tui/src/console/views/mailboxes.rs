@@ -1,6 +1,6 @@
 //! Mailboxes of queues and extensions, and the messages in them.
 
-use super::{Line, ViewContext, field, heading, plain, styled};
+use super::{Line, ViewContext, heading, plain, styled};
 use crate::console::grid::{
     Column, Grid, Tone, left, number_cell, optional_text_cell, right, row, text_cell,
 };
@@ -89,23 +89,17 @@ pub fn voicemail_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let heard = heard.map(|time| look.model.local_time(time));
     let mut lines = vec![
         heading(&message.from),
-        field(look.translate("dialled"), text_cell(&message.to)),
-        field(
-            look.translate("received"),
+        look.field("dialled", text_cell(&message.to)),
+        look.field(
+            "received",
             text_cell(&look.model.local_time(&message.left_at)),
         ),
-        field(
-            look.translate("length"),
-            text_cell(&text::duration(message.length_ms)),
-        ),
-        field(
-            look.translate("played"),
-            optional_text_cell(heard.as_deref()),
-        ),
+        look.field("length", text_cell(&text::duration(message.length_ms))),
+        look.field("played", optional_text_cell(heard.as_deref())),
     ];
     if let Some(customer) = &message.customer {
         lines.push(
-            field(look.translate("customer"), text_cell(customer))
+            look.field("customer", text_cell(customer))
                 .of(TargetKind::Customer, customer),
         );
     }

@@ -55,6 +55,16 @@ impl ViewContext<'_> {
         self.words.translate(english)
     }
 
+    /// A translated text with its placeholders filled in.
+    pub fn format(&self, english: &str, values: &[(&str, &str)]) -> String {
+        self.words.format(english, values)
+    }
+
+    /// A value with a translated label.
+    fn field(&self, label: &str, value: Cell) -> Line {
+        field(self.translate(label), value)
+    }
+
     /// Milliseconds since a time.
     pub fn since(&self, time: &str) -> Option<u64> {
         self.model.since_ms(time, self.now)
@@ -328,9 +338,7 @@ pub fn detail(target: &Target, look: &ViewContext<'_>) -> Vec<Line> {
         return vec![plain(look.translate("loading…"))];
     }
     let values = [("thing", target.id.as_str())];
-    vec![plain(
-        &look.words.format("{thing} no longer exists", &values),
-    )]
+    vec![plain(&look.format("{thing} no longer exists", &values))]
 }
 
 /// The lines of a thing about which the exchange tells nothing, or nothing more, for this reason.

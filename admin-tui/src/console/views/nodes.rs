@@ -131,30 +131,18 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     };
     let mut lines = vec![
         heading(id),
-        field(
-            look.translate("state"),
+        look.field(
+            "state",
             text_cell(&look.display_state(&node.state)).tone(tone(&node.state)),
         ),
-        field(
-            look.translate("role"),
-            text_cell(&look.display_state(&node.role)),
-        ),
-        field(look.translate("address"), text_cell(&node.address)),
-        field(look.translate("term"), optional_number_cell(node.term)),
-        field(
-            look.translate("applied"),
-            optional_number_cell(node.applied),
-        ),
-        field(look.translate("lag"), lag(node.lag)),
-        field(look.translate("calls"), number_cell(node.calls)),
-        field(
-            look.translate("version"),
-            optional_text_cell(node.version.as_deref()),
-        ),
-        field(
-            look.translate("state hash"),
-            optional_text_cell(node.state_hash.as_deref()),
-        ),
+        look.field("role", text_cell(&look.display_state(&node.role))),
+        look.field("address", text_cell(&node.address)),
+        look.field("term", optional_number_cell(node.term)),
+        look.field("applied", optional_number_cell(node.applied)),
+        look.field("lag", lag(node.lag)),
+        look.field("calls", number_cell(node.calls)),
+        look.field("version", optional_text_cell(node.version.as_deref())),
+        look.field("state hash", optional_text_cell(node.state_hash.as_deref())),
     ];
     lines.extend(
         gauges(look, node)
@@ -171,9 +159,7 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
             ("epoch", epoch.as_str()),
             ("calls", calls.as_str()),
         ];
-        let line = look
-            .words
-            .format("{address}  epoch {epoch}  {calls} calls", &values);
+        let line = look.format("{address}  epoch {epoch}  {calls} calls", &values);
         lines.push(plain(&line));
     }
     lines

@@ -4,7 +4,7 @@
 use strowger_api::{BoardCaller, BoardQueue, BoardService};
 
 use super::{
-    Line, ViewContext, agent_label, agent_tone, field, heading, outcomes, outsider, percent, plain,
+    Line, ViewContext, agent_label, agent_tone, heading, outcomes, outsider, percent, plain,
     short_label, styled,
 };
 use crate::console::grid::{
@@ -172,8 +172,8 @@ fn why(look: &ViewContext<'_>, caller: &BoardCaller) -> String {
     let state = look.display_state(caller.agent_state.as_deref().unwrap_or_default());
     let values = [("agent", agent.as_str()), ("state", state.as_str())];
     let why = match caller.why.as_str() {
-        "rings" => look.words.format("ringing {agent}", &values),
-        "kept" => look.words.format("reserved: {agent} ({state})", &values),
+        "rings" => look.format("ringing {agent}", &values),
+        "kept" => look.format("reserved: {agent} ({state})", &values),
         "nobody_at_work" => look.translate("no eligible agent signed in").to_owned(),
         "skills" => look.translate("no ready agent has the skills").to_owned(),
         "missed" => look.translate("ready agents did not answer").to_owned(),
@@ -185,9 +185,7 @@ fn why(look: &ViewContext<'_>, caller: &BoardCaller) -> String {
     let mut text = format!("{}{why}", tier.unwrap_or_default());
     if caller.gave_up > 0 {
         let times = caller.gave_up.to_string();
-        let before = look
-            .words
-            .format("; abandoned {times}× before", &[("times", times.as_str())]);
+        let before = look.format("; abandoned {times}× before", &[("times", times.as_str())]);
         text.push_str(&before);
     }
     text
@@ -214,9 +212,7 @@ pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let unsent = self::callers(look).unsent;
     if is_shown && unsent > 0 {
         let unsent = unsent.to_string();
-        let more = look
-            .words
-            .format("{n} more waiting", &[("n", unsent.as_str())]);
+        let more = look.format("{n} more waiting", &[("n", unsent.as_str())]);
         lines.push(plain(&more));
     }
     lines.push(heading(look.translate("Agents")));
@@ -252,31 +248,22 @@ fn figures(look: &ViewContext<'_>, queue: &BoardQueue) -> Vec<Line> {
     let values = [("goal", goal.as_str()), ("target", target.as_str())];
     let mut lines = vec![
         heading(look.translate("Service level")),
-        field(
-            look.translate("goal"),
-            text_cell(
-                &look
-                    .words
-                    .format("{goal} answered within {target}", &values),
-            ),
+        look.field(
+            "goal",
+            text_cell(&look.format("{goal} answered within {target}", &values)),
         ),
     ];
     if let Some(missing) = queue.missing_agents {
         let missing = missing.to_string();
-        let text = look.words.format(
+        let text = look.format(
             "{n} more needed to meet the goal",
             &[("n", missing.as_str())],
         );
-        lines.push(field(
-            look.translate("agents"),
-            text_cell(&text).tone(Tone::Warn),
-        ));
+        lines.push(look.field("agents", text_cell(&text).tone(Tone::Warn)));
     }
     if let Some(needed) = queue.needed_next_hour {
-        let text = look
-            .words
-            .format("{n} agents needed", &[("n", needed.to_string().as_str())]);
-        lines.push(field(look.translate("next hour"), text_cell(&text)));
+        let text = look.format("{n} agents needed", &[("n", needed.to_string().as_str())]);
+        lines.push(look.field("next hour", text_cell(&text)));
     }
     for (name, service) in [
         (look.translate("Today"), &queue.today),
@@ -285,24 +272,12 @@ fn figures(look: &ViewContext<'_>, queue: &BoardQueue) -> Vec<Line> {
         let Some(service) = service else { continue };
         lines.push(heading(name));
         lines.extend([
-            field(
-                look.translate("service level"),
-                text_cell(&level(queue, Some(service))),
-            ),
-            field(
-                look.translate("calls offered"),
-                number_cell(service.offered),
-            ),
-            field(
-                look.translate("calls answered"),
-                number_cell(service.answered),
-            ),
-            field(
-                look.translate("calls abandoned"),
-                number_cell(service.abandoned),
-            ),
-            field(look.translate("ASA"), duration_cell(service.asa_ms)),
-            field(look.translate("AHT"), duration_cell(service.aht_ms)),
+            look.field("service level", text_cell(&level(queue, Some(service)))),
+            look.field("calls offered", number_cell(service.offered)),
+            look.field("calls answered", number_cell(service.answered)),
+            look.field("calls abandoned", number_cell(service.abandoned)),
+            look.field("ASA", duration_cell(service.asa_ms)),
+            look.field("AHT", duration_cell(service.aht_ms)),
         ]);
     }
     lines

@@ -2,7 +2,7 @@
 
 use strowger_api::ReviewSummary;
 
-use super::{Line, ViewContext, agent_label, field, heading, percent, wrapped};
+use super::{Line, ViewContext, agent_label, heading, percent, wrapped};
 use crate::cli::quality::{comment_line, ratings};
 use crate::console::grid::{
     Cell, Column, Grid, Tone, left, optional_text_cell, priority_column, right, row, text_cell,
@@ -69,11 +69,11 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         return Vec::new();
     };
     let summary = &review.summary;
-    let contact = field(look.translate("interaction"), text_cell(&summary.contact));
+    let contact = look.field("interaction", text_cell(&summary.contact));
     let mut lines = vec![
         heading(&agent_label(summary.agent_name.as_deref(), &summary.agent)),
-        field(look.translate("state"), state(look, summary)),
-        field(look.translate("score"), score(summary)),
+        look.field("state", state(look, summary)),
+        look.field("score", score(summary)),
         match summary.contact.split_once('_') {
             Some(("call", _)) => contact.of(TargetKind::Talk, &summary.contact),
             Some(("int", _)) => contact.of(TargetKind::Conversation, &summary.contact),

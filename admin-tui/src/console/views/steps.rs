@@ -3,7 +3,7 @@
 
 use strowger_api::{CustomerSegment, CustomerValue, MissingCount, SalesFunnel};
 
-use super::{Line, ViewContext, field, heading, maybe_text, percent, plain, wrapped};
+use super::{Line, ViewContext, heading, maybe_text, percent, plain, wrapped};
 use crate::console::grid::{
     Cell, Column, Grid, Row, Tone, left, number_cell, optional_text_cell, right, row,
     text_cell as cell,
@@ -147,19 +147,16 @@ fn counted(title: &str, customers: u64) -> Line {
 /// Two numbers that add up to all customers.
 fn sum(look: &ViewContext<'_>, count: u64, all: u64) -> [Line; 3] {
     [
-        field(look.translate("customers"), number_cell(count)),
-        field(
-            look.translate("others"),
-            number_cell(all.saturating_sub(count)),
-        ),
-        field(look.translate("total"), number_cell(all)),
+        look.field("customers", number_cell(count)),
+        look.field("others", number_cell(all.saturating_sub(count))),
+        look.field("total", number_cell(all)),
     ]
 }
 
 fn answers(look: &ViewContext<'_>, taken: u64, declined: u64) -> [Line; 2] {
     [
-        field(look.translate("offer accepted"), number_cell(taken)),
-        field(look.translate("offer declined"), number_cell(declined)),
+        look.field("offer accepted", number_cell(taken)),
+        look.field("offer declined", number_cell(declined)),
     ]
 }
 
@@ -168,7 +165,7 @@ fn value(look: &ViewContext<'_>, value: &CustomerValue) -> Vec<Line> {
     lines.extend(wrapped(&value.formula));
     if !value.example.is_empty() {
         let values = [("example", value.example.as_str())];
-        lines.extend(wrapped(&look.words.format("e.g. {example}", &values)));
+        lines.extend(wrapped(&look.format("e.g. {example}", &values)));
     }
     lines
 }
@@ -181,13 +178,13 @@ fn sorting(look: &ViewContext<'_>) -> Option<Line> {
     let values = [("n", looked.as_str()), ("all", all.as_str())];
     let told = match &sorting.ended_at {
         Some(at) => look.model.local_time(at),
-        None => look.words.format("{n} of {all} so far", &values),
+        None => look.format("{n} of {all} so far", &values),
     };
     let tone = match sorting.ended_at {
         Some(_) => Tone::Plain,
         None => Tone::Warn,
     };
-    Some(field(look.translate("segmented"), cell(&told).tone(tone)))
+    Some(look.field("segmented", cell(&told).tone(tone)))
 }
 
 /// A segment with its rule, its offer and some of its customers.
@@ -202,15 +199,12 @@ pub fn segment(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
         segment.customers,
         look.model.steps.steps.customers,
     ));
-    lines.push(field(
-        look.translate("tier"),
-        optional_text_cell(segment.tier.as_deref()),
-    ));
+    lines.push(look.field("tier", optional_text_cell(segment.tier.as_deref())));
     if let (Some(percent), Some(by)) = (segment.top_percent, &segment.by) {
         let percent = percent.to_string();
         let values = [("n", percent.as_str()), ("value", by.as_str())];
-        let told = look.words.format("top {n}% by {value}", &values);
-        lines.push(field(look.translate("limited to"), cell(&told)));
+        let told = look.format("top {n}% by {value}", &values);
+        lines.push(look.field("limited to", cell(&told)));
     }
     if let Some(rule) = &segment.when {
         lines.push(heading(look.translate("Membership rule")));

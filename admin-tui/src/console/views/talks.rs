@@ -116,18 +116,12 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let reason = owed.map(|one| alarm_lines(look, CALLS_UNWRITTEN, &one.crm));
     lines.extend(reason.into_iter().flatten());
     lines.extend([
-        field(look.translate("from"), cell(&talk.from)),
-        field(look.translate("to"), cell(&talk.to)),
-        field(look.translate("started"), moment(&talk.started_at)),
-        field(look.translate("wait"), duration_cell(talk.wait_ms)),
-        field(
-            look.translate("talk time"),
-            duration_cell(Some(talk.talk_ms)),
-        ),
-        field(
-            look.translate("result"),
-            cell(&look.display_state(&talk.disposition)),
-        ),
+        look.field("from", cell(&talk.from)),
+        look.field("to", cell(&talk.to)),
+        look.field("started", moment(&talk.started_at)),
+        look.field("wait", duration_cell(talk.wait_ms)),
+        look.field("talk time", duration_cell(Some(talk.talk_ms))),
+        look.field("result", cell(&look.display_state(&talk.disposition))),
     ]);
     for (name, kind, thing) in [
         (
@@ -152,10 +146,8 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         .offer
         .as_ref()
         .and_then(|offer| offer.result.as_deref());
-    lines.extend(outcome.map(|outcome| field(look.translate("outcome"), cell(outcome))));
-    lines.extend(
-        offer.map(|result| field(look.translate("offer"), cell(&look.display_state(result)))),
-    );
+    lines.extend(outcome.map(|outcome| look.field("outcome", cell(outcome))));
+    lines.extend(offer.map(|result| look.field("offer", cell(&look.display_state(result)))));
     if let Some(script) = &summary.script {
         lines.push(heading(look.translate("Script")));
         lines.extend(indented(script));
@@ -166,7 +158,7 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     } else {
         Some(look.translate("press h to play"))
     };
-    lines.extend(recording.map(|words| field(look.translate("recording"), cell(words))));
+    lines.extend(recording.map(|words| look.field("recording", cell(words))));
     if !summary.notes.is_empty() {
         lines.push(heading(look.translate("Notes")));
     }
@@ -247,27 +239,15 @@ pub fn report(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     let until = report.written_until_at.as_deref();
     let until = until.map(|time| look.model.local_time(time));
     lines.extend([
-        field(look.translate("subject"), cell(&report.of)),
-        field(look.translate("interval"), cell(&report.every)),
-        field(look.translate("format"), cell(&report.format)),
-        field(
-            look.translate("client"),
-            optional_text_cell(report.client.as_deref()),
-        ),
-        field(
-            look.translate("generated to"),
-            optional_text_cell(until.as_deref()),
-        ),
-        field(
-            look.translate("node"),
-            optional_text_cell(report.node.as_deref()),
-        ),
-        field(
-            look.translate("directory"),
-            optional_text_cell(report.folder.as_deref()),
-        ),
-        field(
-            look.translate("recipients"),
+        look.field("subject", cell(&report.of)),
+        look.field("interval", cell(&report.every)),
+        look.field("format", cell(&report.format)),
+        look.field("client", optional_text_cell(report.client.as_deref())),
+        look.field("generated to", optional_text_cell(until.as_deref())),
+        look.field("node", optional_text_cell(report.node.as_deref())),
+        look.field("directory", optional_text_cell(report.folder.as_deref())),
+        look.field(
+            "recipients",
             number_cell(report.email.len().try_into().unwrap_or(0)),
         ),
     ]);

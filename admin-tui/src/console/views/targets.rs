@@ -69,8 +69,7 @@ fn canary_row(look: &ViewContext<'_>, canary: &Canary, result: &CanaryResult) ->
     let cells = vec![
         text_cell(&format!(
             "└ {}",
-            look.words
-                .format("canary {name}", &[("name", canary.name.as_str())])
+            look.format("canary {name}", &[("name", canary.name.as_str())])
         )),
         state(
             look,

@@ -2,7 +2,7 @@
 
 use strowger_api::Trunk;
 
-use super::{Line, ViewContext, field, heading, plain};
+use super::{Line, ViewContext, heading, plain};
 use crate::console::grid::{
     Cell, Column, Grid, Tone, left, number_cell, optional_text_cell, right, row, text_cell,
 };
@@ -50,26 +50,17 @@ pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
         .map(|time| look.model.local_time(time));
     let mut lines = vec![
         heading(name),
-        field(look.translate("state"), state(look, trunk)),
-        field(look.translate("calls"), calls(trunk)),
-        field(look.translate("channels"), number_cell(trunk.channels)),
-        field(look.translate("peak"), number_cell(trunk.peak)),
-        field(
-            look.translate("peak at"),
-            optional_text_cell(peak_at.as_deref()),
-        ),
-        field(look.translate("total calls"), number_cell(trunk.seized)),
-        field(look.translate("rejected"), number_cell(trunk.refused)),
-        field(
-            look.translate("no final reply"),
-            number_cell(trunk.doubtful),
-        ),
-        field(
-            look.translate("registrar"),
-            optional_text_cell(trunk.answer.as_deref()),
-        ),
-        field(
-            look.translate("registered"),
+        look.field("state", state(look, trunk)),
+        look.field("calls", calls(trunk)),
+        look.field("channels", number_cell(trunk.channels)),
+        look.field("peak", number_cell(trunk.peak)),
+        look.field("peak at", optional_text_cell(peak_at.as_deref())),
+        look.field("total calls", number_cell(trunk.seized)),
+        look.field("rejected", number_cell(trunk.refused)),
+        look.field("no final reply", number_cell(trunk.doubtful)),
+        look.field("registrar", optional_text_cell(trunk.answer.as_deref())),
+        look.field(
+            "registered",
             optional_text_cell(trunk.registered.as_deref()),
         ),
         heading(look.translate("Destinations")),

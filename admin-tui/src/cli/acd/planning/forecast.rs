@@ -11,7 +11,7 @@ use strowger_planning::local_time;
 use strowger_planning::series::{self, Series};
 use strowger_table::Locale;
 
-use super::{charts, print_list, print_notes, usage};
+use super::{charts, print_list, print_notes};
 use crate::cli::Session;
 use crate::cli::table::{self, NotationArgs, TableArgs};
 use crate::error::{Exit, Failure};
@@ -148,7 +148,7 @@ pub(in crate::cli) fn run(
 
 fn date(text: &str) -> Result<Date, Failure> {
     let time = local_time::parse(text.trim(), None)
-        .map_err(|error| usage(error.what, "write it like 2026-03-02"))?;
+        .map_err(|error| Failure::usage(error.what, "write it like 2026-03-02"))?;
     Ok(time.date())
 }
 

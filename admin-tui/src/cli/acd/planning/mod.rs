@@ -27,13 +27,6 @@ fn share(text: &str) -> Result<f64, String> {
         .ok_or_else(|| "use a percentage below 100, such as 30%".to_owned())
 }
 
-fn usage(what: impl Into<String>, next: impl Into<String>) -> Failure {
-    Failure::Usage {
-        what: what.into(),
-        next: next.into(),
-    }
-}
-
 fn print_notes(notes: &[String]) {
     for note in notes {
         eprintln!("{}", sanitise(note));

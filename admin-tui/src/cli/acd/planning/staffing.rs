@@ -8,7 +8,7 @@ use strowger_planning::limits::{BACKLOG_MAX, CALLS_MAX, SERVERS_MAX};
 use strowger_planning::rounded;
 
 use super::forecast::FormatArgs;
-use super::{print_list, print_notes, readable, share, usage};
+use super::{print_list, print_notes, readable, share};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 
@@ -92,7 +92,7 @@ pub fn run(output: Output, args: &StaffingArgs) -> Result<Exit, Failure> {
             "the file's {}-minute intervals hide the peaks",
             series.interval_min
         );
-        return Err(usage(what, "use intervals of at most an hour"));
+        return Err(Failure::usage(what, "use intervals of at most an hour"));
     }
     print_notes(&series.notes);
     let mut rows = Vec::new();
@@ -116,7 +116,7 @@ pub fn run(output: Output, args: &StaffingArgs) -> Result<Exit, Failure> {
 impl StaffingArgs {
     fn handling_s(&self) -> Result<f64, Failure> {
         self.aht.ok_or_else(|| {
-            usage(
+            Failure::usage(
                 "the average handling time is missing",
                 "give it like --aht 180s",
             )
@@ -132,7 +132,7 @@ impl StaffingArgs {
             patience_s: self.patience,
         };
         if load.calls_per_s * self.patience.unwrap_or(0.0) > f64::from(BACKLOG_MAX) {
-            return Err(usage(
+            return Err(Failure::usage(
                 format!("more than {BACKLOG_MAX} calls arrive within the patience"),
                 "check the units, or omit --patience",
             ));
@@ -180,7 +180,7 @@ impl StaffingArgs {
 }
 
 fn too_large(erlangs: f64, servers: &str) -> Failure {
-    usage(
+    Failure::usage(
         format!("{erlangs:.0} erlangs need more than {SERVERS_MAX} {servers}"),
         "check the units of --interval and --aht",
     )

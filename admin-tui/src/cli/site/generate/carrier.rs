@@ -2,7 +2,7 @@
 
 use std::net::{SocketAddr, ToSocketAddrs};
 
-use super::{misused, presets};
+use super::presets;
 use crate::error::Failure;
 
 /// A carrier, as the file tells it.
@@ -50,7 +50,7 @@ impl Carrier {
         if account.is_empty() || !account.chars().all(fits) || !is_host {
             let what = format!("invalid trunk account \"{text}\"");
             let next = "use USER@SERVER, such as 4930555010@sip.telco.example";
-            return Err(misused(what, next));
+            return Err(Failure::usage(what, next));
         }
         Ok(Self {
             preset: None,
@@ -72,7 +72,10 @@ impl Carrier {
         found.dedup();
         if found.is_empty() {
             let what = format!("cannot resolve the carrier's server \"{host}\" to an IPv4 address");
-            return Err(misused(what, "use its IP address, such as 192.0.2.50"));
+            return Err(Failure::usage(
+                what,
+                "use its IP address, such as 192.0.2.50",
+            ));
         }
         let is_name = host.chars().any(char::is_alphabetic);
         Ok(Self {

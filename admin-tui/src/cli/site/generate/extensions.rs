@@ -6,7 +6,6 @@ use std::path::Path;
 use strowger_table::pbx::{self, User};
 use strowger_table::{Error, Options, Table};
 
-use super::misused;
 use crate::cli::pbx::atomic_import;
 use crate::cli::table;
 use crate::error::Failure;
@@ -93,7 +92,7 @@ impl ExtensionRoster {
             if ExtensionRange::parse(range).is_none() {
                 let what = format!("invalid extension range \"{range}\"");
                 let next = "use a range such as 1001-1020, or a file such as phones.csv";
-                return Err(misused(what, next));
+                return Err(Failure::usage(what, next));
             }
         }
         Ok(Self {
@@ -234,7 +233,7 @@ impl ExtensionRoster {
             return Ok(None);
         }
         let mut csv = csv::Writer::from_writer(Vec::new());
-        let failed = || misused("cannot write the passwords", "check the extensions file");
+        let failed = || Failure::usage("cannot write the passwords", "check the extensions file");
         for row in pbx::records(self.listed.iter().filter(|user| needs_table(user))) {
             csv.write_record(row).map_err(|_| failed())?;
         }

@@ -2,7 +2,6 @@
 
 use std::net::Ipv4Addr;
 
-use super::misused;
 use crate::error::Failure;
 
 /// Stands for the trunk's password file in a preset.
@@ -36,9 +35,9 @@ pub(super) fn keys(text: &str) -> Result<Option<String>, Failure> {
     if given.len() != usage.split(':').count()
         || !values().all(|(name, value)| is_valid(name, value))
     {
-        return Err(misused(
+        return Err(Failure::usage(
             format!("invalid trunk preset \"{text}\""),
-            &format!("use --trunk {usage}"),
+            format!("use --trunk {usage}"),
         ));
     }
     let keys =

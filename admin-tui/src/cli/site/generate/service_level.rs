@@ -3,7 +3,6 @@
 
 use strowger_types::named_enum;
 
-use super::misused;
 use crate::error::Failure;
 
 named_enum! {
@@ -26,7 +25,7 @@ impl ServiceLevel {
         let known = Self::from_name(word);
         known.ok_or_else(|| {
             let what = format!("unknown service level formula \"{word}\"");
-            misused(what, "use patient, offered or answered")
+            Failure::usage(what, "use patient, offered or answered")
         })
     }
 
