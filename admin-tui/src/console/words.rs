@@ -200,7 +200,7 @@ mod tests {
                     .split("#[cfg(test)]\nmod tests {")
                     .next()
                     .unwrap_or_default();
-                for call in ["say(", "fill(", "with(", "english("] {
+                for call in ["translate(", "format(", "look.field(", "with(", "english("] {
                     found.extend(texts_of(source, call));
                 }
             }
