@@ -113,8 +113,16 @@ fn requests_are_authenticated_validated_and_deduplicated(cluster: &Cluster) {
     let valid: Value = serde_json::from_str(&example[0]).expect("JSON");
     let status =
         |api: &Api, path: &str, body: &Value| api.post(path, body).expect("a response").status;
+    // The node may close a connection whose request body it has not read.
     assert_eq!(status(&cluster.api(1), MESSAGES, &valid), 401);
-    assert_eq!(status(&bridge, "/connectors/other/messages", &valid), 401);
+    assert_eq!(
+        status(
+            &bridge.with_own_connections(),
+            "/connectors/other/messages",
+            &valid
+        ),
+        401
+    );
     assert_eq!(
         bridge.get("/v1/interactions").expect("a response").status,
         401
