@@ -13,6 +13,12 @@ pub const ATTEMPTS: u32 = 320;
 pub const PROBE: Backoff = Backoff::from_secs(1, 15);
 /// Different jobs in a row whose unclassified errors count as the provider's.
 pub const STREAK: usize = 3;
+/// Between probes after as many unknown outcomes, when each probe may cost a job.
+pub const LOSS_PROBE: Backoff = Backoff::from_secs(15, 900);
+/// How long an idle queue remembers unknown outcomes.
+pub const LOSS_MEMORY: Duration = Duration::from_secs(3_600);
+/// New jobs in a row whose deferral counts as the provider's fault, such as a relay without DNS.
+pub const DEFERRAL_STREAK: usize = 50;
 /// Unclassified errors that make a dead letter once other jobs have succeeded.
 pub const POISON_FAILURES: u32 = 5;
 /// The longest delay of a job whose errors nothing explains. Its requests may be billed.

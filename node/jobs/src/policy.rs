@@ -21,6 +21,7 @@ pub(crate) struct Report {
 #[derive(Default)]
 pub(crate) struct Policy {
     outage: Outage,
+    streaks: Streaks,
     /// When the latest successful attempt began.
     last_success: Option<Duration>,
     suspects: BTreeMap<String, Suspect>,
@@ -35,6 +36,15 @@ struct Outage {
     streak: BTreeSet<String>,
     failures: usize,
     alarm: Option<String>,
+}
+
+/// Errors since the last success that leave no job due, and so must outlast an idle queue.
+#[derive(Default)]
+struct Streaks {
+    /// Jobs that ended unknown.
+    losses: usize,
+    last_loss: Duration,
+    deferrals: usize,
 }
 
 /// A job with errors that may be the provider's.
@@ -65,7 +75,20 @@ impl Policy {
     }
 
     pub fn close(&mut self) {
+        (self.outage, self.streaks) = (Outage::default(), Streaks::default());
+    }
+
+    /// Closes the breaker without a delivery. If unknown outcomes hold it open, returns for how much longer.
+    pub fn try_close(&mut self, now: Duration) -> Option<Duration> {
+        let left = (self.streaks.last_loss + limits::LOSS_MEMORY).saturating_sub(now);
+        if left.is_zero() {
+            self.streaks.losses = 0;
+        }
+        if self.streaks.losses >= limits::STREAK {
+            return Some(left);
+        }
         self.outage = Outage::default();
+        None
     }
 
     /// The provider has accepted a job or a part of it. Requests from before a pause do not end it.
@@ -101,15 +124,15 @@ impl Policy {
                 is_spent: false,
             },
             Err(failure) if matches!(failure.scope, Scope::Permanent | Scope::Temporary) => {
-                if self.is_probe(report.started) {
-                    self.close();
+                // Before the claim, a temporary error is a local one.
+                let is_deferral = failure.scope == Scope::Temporary && report.is_claimed;
+                self.streaks.deferrals += usize::from(is_deferral && report.job.attempts == 0);
+                if is_deferral && self.streaks.deferrals >= limits::DEFERRAL_STREAK {
+                    self.trip(report.started, now, failure);
+                } else if self.is_probe(report.started) {
+                    self.try_close(now);
                 }
-                let attempts = report.job.attempts;
-                if failure.scope == Scope::Permanent || attempts >= limits::ATTEMPTS - 1 {
-                    Verdict::Failed(failure.message.clone())
-                } else {
-                    retry(failure, limits::RETRY.jittered(attempts, random), true)
-                }
+                charge(&report.job, failure, random)
             }
             Err(failure) => self.judge_suspect(report, failure, now),
         };
@@ -163,10 +186,7 @@ impl Policy {
             self.trip(report.started, now, failure);
         }
         if failure.scope == Scope::UnknownOutcome && report.is_claimed {
-            // Each such probe costs a job, so they become much rarer.
-            if let Some((_, due)) = &mut self.outage.open {
-                *due = (*due).max(now + limits::RETRY.delay(self.outage.probes));
-            }
+            self.on_loss(now, failure);
             Verdict::Unknown(failure.message.clone())
         } else if is_proven && !is_providers && suspect.proven >= limits::POISON_FAILURES
             || failure.scope == Scope::Unclassified
@@ -192,6 +212,17 @@ impl Policy {
         }
     }
 
+    fn on_loss(&mut self, now: Duration, failure: &Failure) {
+        self.streaks.losses += 1;
+        self.streaks.last_loss = now;
+        if let Some(probes) = self.streaks.losses.checked_sub(limits::STREAK) {
+            let pause = limits::LOSS_PROBE.delay(u32::try_from(probes).unwrap_or(u32::MAX));
+            let (since, due) = self.outage.open.unwrap_or((now, now));
+            self.outage.open = Some((since, due.max(now + pause)));
+            self.raise_alarm(&failure.message);
+        }
+    }
+
     fn is_probe(&self, started: Duration) -> bool {
         self.outage.open.is_some_and(|(since, _)| started >= since)
     }
@@ -200,6 +231,15 @@ impl Policy {
 /// `Retry-After: 0` would make a busy loop.
 fn requested_delay(failure: &Failure) -> Option<Duration> {
     failure.retry_after.filter(|delay| !delay.is_zero())
+}
+
+/// The verdict on a job that is itself at fault.
+fn charge(job: &Job, failure: &Failure, random: u32) -> Verdict {
+    if failure.scope == Scope::Permanent || job.attempts >= limits::ATTEMPTS - 1 {
+        Verdict::Failed(failure.message.clone())
+    } else {
+        retry(failure, limits::RETRY.jittered(job.attempts, random), true)
+    }
 }
 
 fn retry(failure: &Failure, backoff: Duration, is_spent: bool) -> Verdict {

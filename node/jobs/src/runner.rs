@@ -205,7 +205,12 @@ impl<Q: Queue> Runner<Q> {
             .again_in
             .is_none_or(|delay| delay > limits::PROBE.delay(u32::MAX));
         if self.window.len() == 0 && (!is_outbox || had_failed || is_idle) {
-            self.policy.close();
+            return self
+                .policy
+                .try_close(now)
+                .into_iter()
+                .chain(batch.again_in)
+                .min();
         }
         batch.again_in
     }

@@ -220,3 +220,40 @@ fn lone_unclassified_error_fails_after_a_day() {
     });
     assert_eq!((run.failed, run.seconds / 86_400), (vec![39], 1));
 }
+
+/// The seconds at which a campaign, whose queue is empty between its messages, sends in ten minutes.
+fn paced(policy: &mut Policy, failure: &Failure) -> Vec<u64> {
+    let mut sent = Vec::new();
+    for second in 0..600 {
+        let now = Duration::from_secs(second);
+        if policy.probe_at() <= Some(now) {
+            policy.try_close(now);
+            let report = Report {
+                job: Job::new(second, ""),
+                started: now,
+                is_claimed: true,
+                result: Err(failure.clone()),
+            };
+            policy.judge(&report, now, 0);
+            sent.push(second);
+        }
+    }
+    sent
+}
+
+#[test]
+fn unknown_outcomes_pause_a_paced_queue() {
+    let mut policy = Policy::default();
+    let sent = paced(&mut policy, &Failure::unknown_outcome("HTTP 500"));
+    assert_eq!(sent, [0, 1, 2, 17, 47, 107, 227, 467]);
+    assert_eq!(policy.alarm(), Some("HTTP 500"));
+    policy.try_close(Duration::from_secs(467) + limits::LOSS_MEMORY);
+    assert_eq!((policy.alarm(), policy.probe_at()), (None, None));
+}
+
+#[test]
+fn deferring_every_recipient_opens_the_breaker() {
+    let mut policy = Policy::default();
+    paced(&mut policy, &Failure::temporary("450 4.1.2"));
+    assert!(policy.probe_at().is_some());
+}
