@@ -36,7 +36,7 @@ pub(crate) fn count(id: &QueueId, result: &Result<Outcome, Failure>) {
         Err(Scope::Permanent) => "permanent",
         Err(Scope::Temporary) => "temporary",
         Err(Scope::Provider) => "provider",
-        Err(Scope::Unclassified) => "unclassified",
+        Err(Scope::Unclassified | Scope::UnclassifiedTemporary) => "unclassified",
         Err(Scope::UnknownOutcome) => "unknown",
     };
     update(id, |queue| *queue.attempts.entry(label).or_default() += 1);

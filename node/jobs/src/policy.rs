@@ -134,7 +134,7 @@ impl Policy {
                 }
                 charge(&report.job, failure, random)
             }
-            Err(failure) => self.judge_suspect(report, failure, now),
+            Err(failure) => self.judge_suspect(report, failure, now, random),
         };
         if !matches!(verdict, Verdict::Retry { .. }) {
             self.suspects.remove(&report.job.item);
@@ -157,7 +157,13 @@ impl Policy {
             .then(|| failure.message.clone())
     }
 
-    fn judge_suspect(&mut self, report: &Report, failure: &Failure, now: Duration) -> Verdict {
+    fn judge_suspect(
+        &mut self,
+        report: &Report,
+        failure: &Failure,
+        now: Duration,
+        random: u32,
+    ) -> Verdict {
         let (item, was_open) = (&report.job.item, self.outage.open.is_some());
         let before = self.suspects.remove(item).unwrap_or(Suspect {
             since: now,
@@ -188,9 +194,13 @@ impl Policy {
         if failure.scope == Scope::UnknownOutcome && report.is_claimed {
             self.on_loss(now, failure);
             Verdict::Unknown(failure.message.clone())
+        } else if is_proven && failure.scope == Scope::UnclassifiedTemporary {
+            charge(&report.job, failure, random)
         } else if is_proven && !is_providers && suspect.proven >= limits::POISON_FAILURES
-            || failure.scope == Scope::Unclassified
-                && self.outage.open.is_none()
+            || matches!(
+                failure.scope,
+                Scope::Unclassified | Scope::UnclassifiedTemporary
+            ) && self.outage.open.is_none()
                 && suspect.unproven >= limits::UNPROVEN_FAILURES
         {
             Verdict::Failed(failure.message.clone())

@@ -127,7 +127,12 @@ fn cases() -> impl Iterator<Item = (u64, usize)> {
 #[test]
 fn outage_spends_no_attempts() {
     for (seed, concurrency) in cases() {
-        for scope in [Scope::Provider, Scope::UnknownOutcome, Scope::Unclassified] {
+        for scope in [
+            Scope::Provider,
+            Scope::UnknownOutcome,
+            Scope::Unclassified,
+            Scope::UnclassifiedTemporary,
+        ] {
             let run = simulate(seed, concurrency, |_, second| {
                 (1..600)
                     .contains(&second)
@@ -256,4 +261,12 @@ fn deferring_every_recipient_opens_the_breaker() {
     let mut policy = Policy::default();
     paced(&mut policy, &Failure::temporary("450 4.1.2"));
     assert!(policy.probe_at().is_some());
+}
+
+#[test]
+fn one_jobs_unclassified_deferral_is_temporary() {
+    let run = simulate(0, 3, |number, second| {
+        (number == 0 && second < 3_600).then(|| Failure::new(Scope::UnclassifiedTemporary, "later"))
+    });
+    assert!(run.failed.is_empty() && run.spent > limits::POISON_FAILURES && !run.had_alarm);
 }

@@ -27,6 +27,8 @@ pub enum Scope {
     Provider,
     /// The item was not accepted, and the error does not say why.
     Unclassified,
+    /// The same, but the error is temporary if it turns out to be the item's.
+    UnclassifiedTemporary,
     /// The reply was lost, so the item may have been accepted.
     UnknownOutcome,
 }
@@ -98,6 +100,8 @@ impl Failure {
                 Scope::Provider
             }
             408 | 500 if retry_after.is_some() => Scope::Provider,
+            // An error page may come from a proxy that rejects every request.
+            400 if detail.to_ascii_lowercase().contains("<html") => Scope::Unclassified,
             400 | 413 | 422 if retry_after.is_none() => Scope::Permanent,
             504 => Scope::UnknownOutcome,
             _ => Scope::Unclassified,

@@ -11,6 +11,10 @@ use super::limits;
 /// Gateways without common error codes describe a fault of the account with these words.
 const ACCOUNT_WORDS: &str = "balance|credit|funds|quota|throttl|rate limit|too many requests|unauthori|authenticat|\
     credential|api key|account suspended|account is suspended|account disabled|account barred";
+/// They describe a bad recipient with one of these words, and none of the next.
+const RECIPIENT_WORDS: &str = "recipient|receiver|destination|msisdn|number|phone";
+const SENDER_WORDS: &str =
+    "sender|source|originator|from|account|verif|permi|enabled|allowed|missing";
 
 /// Returns the gateway's id of an accepted text, if it assigns one. `text` is the raw body, and `redact` removes
 /// what it echoes of the request.
@@ -39,12 +43,12 @@ pub fn classify(
         failure.message = format!("{failure} (Twilio error {code:.10})");
     }
     let words = failure.message.to_lowercase().replace('_', " ");
+    let mentions = |list: &str| list.split('|').any(|word| words.contains(word));
+    let blames_recipient = code.is_none() && mentions(RECIPIENT_WORDS) && !mentions(SENDER_WORDS);
     failure.scope = match (code.as_deref().and_then(twilio_scope), status.as_u16()) {
         (Some(scope), _) => scope,
         (_, 200..=299 | 400..=499)
-            if (is_rejected || is_doubtful)
-                && code.is_none()
-                && ACCOUNT_WORDS.split('|').any(|word| words.contains(word)) =>
+            if (is_rejected || is_doubtful) && code.is_none() && mentions(ACCOUNT_WORDS) =>
         {
             Scope::Provider
         }
@@ -54,7 +58,7 @@ pub fn classify(
         }
         // Kannel uses this status for wrong passwords too.
         (_, 403) if words.contains("not routable") => Scope::Unclassified,
-        (_, 400) if code.is_some() => Scope::Unclassified,
+        _ if failure.scope == Scope::Permanent && !blames_recipient => Scope::Unclassified,
         // The gateway may have failed after it sent the text, and it cannot recognise a repetition.
         (_, 500..=502 | 504..) if failure.retry_after.is_none() => Scope::UnknownOutcome,
         _ => failure.scope,
@@ -88,19 +92,11 @@ fn twilio_scope(code: &str) -> Option<Scope> {
         // callback URL that is invalid or unregistered.
         10_001 | 20_003 | 20_005 | 30_002 | 30_037 | 14_107 | 20_429 | 21_611 | 30_001 | 30_022
         | 63_038 | 21_603 | 21_609 | 21_659 | 21_660 | 30_032 | 30_034 => Some(Scope::Provider),
-        // An invalid, unreachable, barred or unsubscribed recipient; an invalid or filtered body.
-        21_211
-        | 21_265..=21_268
-        | 21_408
-        | 21_602
-        | 21_604
-        | 21_608
-        | 21_610
-        | 21_612
-        | 21_614
-        | 21_617
-        | 21_635
-        | 30_003..=30_007 => Some(Scope::Permanent),
+        // An invalid, unreachable or unsubscribed recipient. Geo permissions, trial limits, routes and content filters
+        // may affect a whole campaign, so they are not listed.
+        21_211 | 21_265..=21_268 | 21_610 | 21_614 | 21_635 | 30_003..=30_006 => {
+            Some(Scope::Permanent)
+        }
         _ => None,
     }
 }

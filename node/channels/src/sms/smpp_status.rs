@@ -6,16 +6,16 @@ use super::{limits, pdu};
 
 /// Classifies a status other than 0.
 pub fn classify(status: u32) -> Failure {
-    use Scope::{Permanent, Provider, Temporary, Unclassified};
+    use Scope::{Permanent, Provider, Unclassified, UnclassifiedTemporary};
     let (scope, meaning) = match status {
-        0x01 => (Permanent, "invalid message length"),
+        0x01 => (Unclassified, "invalid message length"),
         0x0b | 0x33 | 0x34 | 0x40 | 0x44 | 0x50 | 0x51 | 0x106 => {
             (Permanent, "invalid destination address")
         }
-        0x65 | 0x66 | 0x103 => (Permanent, "message rejected"),
-        0x104 => (Permanent, "invalid data coding"),
-        pdu::INVALID_VALIDITY => (Temporary, "invalid validity period"),
-        pdu::TEMPORARY_ERROR | 0xfe => (Temporary, "temporary delivery failure"),
+        0x65 | 0x66 | 0x103 => (Unclassified, "message rejected"),
+        0x104 => (Unclassified, "invalid data coding"),
+        pdu::INVALID_VALIDITY => (UnclassifiedTemporary, "invalid validity period"),
+        pdu::TEMPORARY_ERROR | 0xfe => (UnclassifiedTemporary, "temporary delivery failure"),
         pdu::INVALID_COMMAND | 0x101 => (Provider, "operation not permitted"),
         0x04 => (Provider, "not bound"),
         0x05 => (Provider, "already bound"),

@@ -108,19 +108,19 @@ impl Refusal {
             return Scope::Provider;
         }
         match status {
-            // The address, mailbox, size or content.
-            Some((1 | 6, _) | (2, 1..=4) | (3, 4)) => item,
+            // The address, mailbox or size.
+            Some((1, _) | (2, 1..=4) | (3, 4) | (6, 7)) => item,
             _ if code == 552 && mentions(&["size"]) => item,
             _ if !is_transient && mentions(&["sender"]) => Scope::Unclassified,
             _ if mentions(RECIPIENT_FAULTS) && (is_rcpt || is_transient) => item,
             _ if mentions(RATE_LIMITS) => Scope::Provider,
-            Some((2, _) | (7, 1)) if is_transient => item,
+            Some((2 | 6, _) | (7, 1)) if is_transient => Scope::UnclassifiedTemporary,
             Some((3, _)) if is_transient => Scope::Provider,
-            _ if is_transient && (is_rcpt || code == 450) => item,
+            _ if is_transient && (is_rcpt || code == 450) => Scope::UnclassifiedTemporary,
             _ if is_transient => Scope::Provider,
-            _ if code == 552 => item,
-            // A policy may concern this message or all of them.
-            Some((3 | 7, _)) => Scope::Unclassified,
+            _ if code == 552 && is_rcpt => item,
+            // A policy or content filter may concern this message or all of them.
+            Some((3 | 6 | 7, _)) => Scope::Unclassified,
             _ if is_rcpt && (matches!(code, 501 | 551 | 556) || mentions(BAD_ADDRESS)) => item,
             _ => Scope::Unclassified,
         }
@@ -187,6 +187,12 @@ mod tests {
             (EndOfData, "554 5.2.2 QuotaExceededException", Provider),
             (EndOfData, "451 4.3.0 Local error", Provider),
             (EndOfData, "451 4.7.1 Greylisted", Temporary),
+            (
+                EndOfData,
+                "451 4.7.1 Try again later",
+                Scope::UnclassifiedTemporary,
+            ),
+            (EndOfData, "554 5.6.0 Content rejected", Unclassified),
             (EndOfData, "552 5.3.4 Too large", Permanent),
             (EndOfData, "554 Transaction failed", Unclassified),
             (EndOfData, "timed out", UnknownOutcome),

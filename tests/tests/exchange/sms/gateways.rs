@@ -185,6 +185,13 @@ fn errors_have_a_scope(cluster: &Cluster, smsc: &Smsc) {
             json!([400, { "code": 30_002, "message": "Suspended" }]),
             "sent",
         ),
+        ("main", json!([400, { "code": 21_408 }]), "sent"),
+        ("json", json!([400, "<html>Bad Request</html>"]), "sent"),
+        (
+            "json",
+            json!([400, { "error": "Invalid recipient" }]),
+            "failed",
+        ),
         ("json", json!([500]), "unknown"),
         (
             "json",
