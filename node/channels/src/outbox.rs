@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strowger_core::conversation::{Attachment, ConversationRow, Message, MessageId, SendResult};
+use strowger_core::conversation::{
+    Attachment, ConversationRow, Medium, Message, MessageId, SendResult, read,
+};
 use strowger_core::limits::LABEL_BYTES;
 use strowger_jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict};
 use strowger_platform::fault::code;
@@ -13,6 +15,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::connector::{REMEDY, Session, reason};
 use crate::limits;
+use crate::sms::receipt_monitor::ReceiptMonitor;
 
 /// The protocol that sends an account's messages, one at a time.
 pub(crate) trait Transport: Send + Sync + 'static {
@@ -48,6 +51,7 @@ impl Session {
             transport,
             claimed: Mutex::default(),
             provider_ids: Mutex::default(),
+            receipts: Mutex::default(),
             probe_at: Mutex::new(Instant::now()),
         };
         Box::pin(strowger_jobs::run(
@@ -89,6 +93,7 @@ struct Outbox<T> {
     claimed: Mutex<Option<(ConversationRow, Message)>>,
     /// From `run` to `settle`.
     provider_ids: Mutex<Vec<String>>,
+    receipts: Mutex<ReceiptMonitor>,
     probe_at: Mutex<Instant>,
 }
 
@@ -136,6 +141,9 @@ impl<T: Transport> Queue for Outbox<T> {
         let mut ids = self.transport.send(&self.session, &row, &message).await?;
         ids.retain(|id| id.len() <= LABEL_BYTES);
         *self.provider_ids.lock() = ids;
+        if self.session.id.medium() == Medium::Sms && self.receipts.lock().watch(message.id) {
+            return Ok(Outcome::Unconfirmed);
+        }
         Ok(Outcome::Delivered)
     }
 
@@ -165,6 +173,7 @@ impl<T: Transport> Outbox<T> {
             return Ok(None);
         };
         ready?;
+        self.check_receipts()?;
         let claim = conversation::claim(
             &session.context,
             &session.id,
@@ -183,6 +192,15 @@ impl<T: Transport> Outbox<T> {
         });
         *self.claimed.lock() = claimed.pop();
         Ok(job)
+    }
+
+    fn check_receipts(&self) -> Result<(), Failure> {
+        let rows = self.session.context.cluster.rows();
+        self.receipts
+            .lock()
+            .check(self.session.spec.sms.protocol, |id| {
+                read::message(&*rows, id).map(|message| (message.status, message.error))
+            })
     }
 
     fn result(&self, verdict: Verdict) -> SendResult {

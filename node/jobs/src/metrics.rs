@@ -32,7 +32,7 @@ pub(crate) fn update(id: &QueueId, change: impl FnOnce(&mut QueueMetrics)) {
 pub(crate) fn count(id: &QueueId, result: &Result<Outcome, Failure>) {
     let label = match result.as_ref().map_err(|failure| failure.scope) {
         Ok(Outcome::Obsolete | Outcome::Postponed(_)) => return,
-        Ok(Outcome::Delivered) => "delivered",
+        Ok(Outcome::Delivered | Outcome::Unconfirmed) => "delivered",
         Err(Scope::Permanent) => "permanent",
         Err(Scope::Temporary) => "temporary",
         Err(Scope::Provider) => "provider",

@@ -117,7 +117,7 @@ impl Policy {
                 self.on_success(&report.job.item, report.started);
                 Verdict::Done
             }
-            Ok(Outcome::Obsolete) => Verdict::Done,
+            Ok(Outcome::Obsolete | Outcome::Unconfirmed) => Verdict::Done,
             Ok(Outcome::Postponed(after)) => Verdict::Retry {
                 after: *after,
                 error: String::new(),

@@ -112,6 +112,8 @@ pub struct Batch {
 pub enum Outcome {
     /// The provider accepted the job.
     Delivered,
+    /// The provider accepted a probe, but only its receipt will show a recovery. The breaker stays open.
+    Unconfirmed,
     /// Nothing is left to do, and the provider was not asked.
     Obsolete,
     /// The job cannot run yet, through nobody's fault.

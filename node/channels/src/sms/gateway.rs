@@ -1,14 +1,12 @@
 //! Sending through an HTTP gateway. Twilio and Kannel are presets of the request template.
 
-use std::collections::VecDeque;
 use std::io::Read as _;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use serde_json::Value;
-use strowger_core::conversation::{ConversationRow, Message, MessageId, MessageStatus, read};
+use strowger_core::conversation::{ConversationRow, Message};
 use strowger_core::site::{SmsAlphabet, SmsProtocol, SmsSpec};
 use strowger_platform::failure::{Failure, Scope};
 use strowger_platform::http_client::{
@@ -32,8 +30,6 @@ const KANNEL: &str = "?username={user}&password={password}&from={from}&to={to}&t
 pub struct Gateway {
     client: OnceLock<Result<Client, String>>,
     pacer: Pacer,
-    /// The latest texts that Twilio has accepted.
-    watched: Mutex<VecDeque<MessageId>>,
     /// The health checks left before the next text, after one with an unknown outcome.
     checks: AtomicU32,
 }
@@ -43,7 +39,6 @@ impl Transport for Gateway {
 
     async fn ready(&self, session: &Session) -> Result<(), Failure> {
         self.pacer.wait().await;
-        self.check_receipts(session)?;
         self.check_health(session).await
     }
 
@@ -54,17 +49,12 @@ impl Transport for Gateway {
         message: &Message,
     ) -> Result<Vec<String>, Failure> {
         let result = self.submit(session, row, message).await;
-        match &result {
-            _ if session.spec.sms.protocol != SmsProtocol::Twilio => {}
-            Ok(_) => {
-                let mut watched = self.watched.lock();
-                watched.push_front(message.id);
-                watched.truncate(limits::WATCHED_TEXTS);
-            }
-            Err(failure) if failure.scope == Scope::UnknownOutcome => {
-                self.checks.store(limits::HEALTH_CHECKS, Ordering::Relaxed)
-            }
-            Err(_) => {}
+        if session.spec.sms.protocol == SmsProtocol::Twilio
+            && result
+                .as_ref()
+                .is_err_and(|failure| failure.scope == Scope::UnknownOutcome)
+        {
+            self.checks.store(limits::HEALTH_CHECKS, Ordering::Relaxed);
         }
         result
     }
@@ -105,23 +95,6 @@ impl Gateway {
         let id = gateway_errors::classify(sms, &response, &body, &text, redact)?
             .unwrap_or_else(|| message.id.to_string());
         Ok((1..=parts).map(|number| part_id(&id, number)).collect())
-    }
-
-    /// Twilio reports some faults of the account only in receipts, which any node may have recorded.
-    fn check_receipts(&self, session: &Session) -> Result<(), Failure> {
-        let (rows, mut watched) = (session.context.cluster.rows(), self.watched.lock());
-        let fault = watched
-            .iter()
-            .filter_map(|id| read::message(&*rows, *id))
-            .filter(|message| message.status == MessageStatus::Failed)
-            .find_map(|message| {
-                message
-                    .error
-                    .filter(|error| gateway_errors::is_account_fault(error))
-            });
-        let Some(fault) = fault else { return Ok(()) };
-        watched.clear();
-        Err(Failure::provider(fault).with_retry_after(limits::ACCOUNT_FAULT_PAUSE))
     }
 
     /// Reads Twilio's message list, so that an outage does not leave one text after another unknown.

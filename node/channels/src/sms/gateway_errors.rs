@@ -78,11 +78,9 @@ pub fn is_unsubscribed(sms: &SmsSpec, code: Option<&str>) -> bool {
     sms.protocol == SmsProtocol::Twilio && code == Some("21610")
 }
 
-/// True if the error that a Twilio receipt left on a message concerns the whole account.
-pub fn is_account_fault(error: &str) -> bool {
-    error
-        .split([' ', ')'])
-        .any(|word| twilio_scope(word) == Some(Scope::Provider))
+/// The scope of the error that a Twilio receipt left on a message, if its code is known.
+pub fn receipt_scope(error: &str) -> Option<Scope> {
+    error.split([' ', ')']).find_map(twilio_scope)
 }
 
 /// <https://www.twilio.com/docs/api/errors>

@@ -28,10 +28,14 @@ pub const VALIDITY: Duration = Duration::from_secs(3 * 86_400);
 pub const TWILIO_VALIDITY: Duration = Duration::from_secs(36_000);
 /// SMSCs may reject a shorter validity period although they support the field.
 pub const SHORT_VALIDITY: Duration = Duration::from_secs(3_600);
-/// The latest texts whose receipts are checked for faults of the account.
+/// Texts whose receipts are checked for faults of the account. At a high rate, they are a sample.
 pub const WATCHED_TEXTS: usize = 32;
-/// The pause after such a receipt. It is long, because each probe costs a text.
-pub const ACCOUNT_FAULT_PAUSE: Duration = Duration::from_secs(30);
+/// The wait for such a receipt. Some carriers report only failures.
+pub const RECEIPT_TIMEOUT: Duration = Duration::from_secs(60);
+/// Consecutive texts whose identical rejections count as the account's fault.
+pub const REJECTED_STREAK: usize = 3;
+/// The same for "undeliverable", which is usually about the recipient.
+pub const UNDELIVERABLE_STREAK: usize = 20;
 /// Failed health checks after which a text is the probe, in case only the check is broken.
 pub const HEALTH_CHECKS: u32 = 8;
 /// The media of an MMS together. Further files remain links, as for the next three limits.

@@ -15,6 +15,7 @@ mod pacer;
 mod pdu;
 mod reassembly;
 mod receipt;
+pub(crate) mod receipt_monitor;
 mod smpp;
 mod smpp_status;
 mod submit;

@@ -112,6 +112,20 @@ pub(super) fn a_receipt_pauses_the_account(cluster: &Cluster, smsc: &Smsc) {
     send(cluster, "main", "+14155550131", "Hello");
     expect_alarm(cluster, "carrier error 30034");
     expect(cluster, "+14155550131", "status", &["queued"]);
+    send(cluster, "main", "+14155550132", "Hello");
+    cli(
+        cluster,
+        &["job", "retry", "--target", "sms:main", "--state", "pending"],
+    );
+    expect(cluster, "+14155550131", "status", &["sent"]);
+    expect(cluster, "+14155550132", "status", &["queued"]);
+    let probe = request_to(smsc, "+14155550131");
+    post(
+        smsc,
+        "receipt",
+        &json!({ "MessageSid": probe["sid"], "MessageStatus": "delivered" }),
+    );
+    expect(cluster, "+14155550132", "status", &["sent"]);
 }
 
 fn fail_by_receipt(cluster: &Cluster, smsc: &Smsc, to: &str, code: &str) {
