@@ -74,6 +74,9 @@ pub const AGENTLESS_BURST_MS: u64 = 900;
 /// A campaign's messages in an outbox, which bounds the burst after an outage. Further tasks stay on the list.
 pub const CAMPAIGN_BACKLOG: u64 = 20;
 
+/// Its deferred messages, which count separately. The limit leaves room in the outbox for replies.
+pub const CAMPAIGN_DEFERRED: u64 = 10_000;
+
 /// A queued message that a pause or the calling hours hold back is checked again after this time, ms.
 pub const CAMPAIGN_RECHECK_MS: u64 = 60_000;
 

@@ -36,6 +36,9 @@ pub struct TaskMessage {
     pub at: TimeMs,
     /// Its delivery status.
     pub status: MessageStatus,
+    /// It has had a temporary error of its own, such as greylisting.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_deferred: bool,
 }
 
 /// What came of one task.
@@ -85,6 +88,9 @@ pub struct ResponseCounts {
     pub messages: BTreeMap<String, u64>,
     /// Calls by AMD result.
     pub amd: BTreeMap<String, u64>,
+    /// Queued messages that are deferred.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub deferred: u64,
 }
 
 /// The pacing state of an agentless campaign.
@@ -135,6 +141,10 @@ impl ResponseCounts {
             }
             if let Some(message) = &response.message {
                 tally(&mut self.messages, message.status.as_str());
+                add(
+                    &mut self.deferred,
+                    message.is_deferred && message.status == MessageStatus::Queued,
+                );
             }
             for cell in &response.cells {
                 tally(&mut self.cells, cell);

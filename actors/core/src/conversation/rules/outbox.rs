@@ -351,6 +351,9 @@ impl State {
             message.attempts = message.attempts.saturating_sub(u32::from(is_released));
             message.settle_parts(parts);
         });
+        if status == MessageStatus::Queued && !is_released && self.has_level(3) {
+            self.defer_task_delivery(rows, &row, id);
+        }
         self.save_conversation(rows, row);
         Ok(())
     }

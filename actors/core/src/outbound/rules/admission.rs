@@ -145,7 +145,12 @@ impl State {
             .accounts
             .get(&(row.tenant.clone(), account.clone()))?
             .outbox;
-        (outbox.min(*own) >= limits::CAMPAIGN_BACKLOG || outbox >= limits::OUTBOX_MESSAGES)
+        let deferred = row.responses.deferred;
+        if outbox.min(deferred) >= limits::CAMPAIGN_DEFERRED {
+            return Some("too many messages are deferred; see `strowger job list`");
+        }
+        (outbox.min(own.saturating_sub(deferred)) >= limits::CAMPAIGN_BACKLOG
+            || outbox >= limits::OUTBOX_MESSAGES)
             .then_some("the account has not sent the previous messages yet")
     }
 }

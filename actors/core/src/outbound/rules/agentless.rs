@@ -96,6 +96,7 @@ impl State {
                     id,
                     at: now,
                     status: MessageStatus::Queued,
+                    is_deferred: false,
                 });
                 self.campaign_row_mut(key)
                     .count_call(site.tariff.periods(now).day);

@@ -1,6 +1,8 @@
 //! A campaign's SMS and e-mail in the outbox: limits, the last check before sending, and delivery status.
 
-use crate::conversation::{ConversationRow, Medium, Message, MessageSender, MessageStatus};
+use crate::conversation::{
+    ConversationRow, Medium, Message, MessageId, MessageSender, MessageStatus, read,
+};
 use crate::limits;
 use crate::number::E164;
 use crate::outbound::recipient::{EMAIL, address_key};
@@ -219,6 +221,25 @@ impl State {
         Some(())
     }
 
+    /// Takes a deferred message out of its campaign's backlog, so that other recipients do not wait for it.
+    pub(crate) fn defer_task_delivery(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &ConversationRow,
+        id: MessageId,
+    ) -> Option<()> {
+        let message = read::message(rows, id)?;
+        let before = read_task(rows, &row.tenant, task_id(&message)?)?;
+        let mut task = before.clone();
+        let own = task.response.message.as_mut();
+        own.filter(|own| own.id == id && !own.is_deferred)?
+            .is_deferred = true;
+        task.note = message.error.unwrap_or_default();
+        self.task_event("task.updated", &task, None);
+        self.write_task(rows, Some(&before), task);
+        Some(())
+    }
+
     /// Copies a campaign message's status to its task, which is open while the message is in the outbox.
     pub(crate) fn update_task_delivery(
         &mut self,
@@ -228,11 +249,12 @@ impl State {
     ) -> Option<()> {
         let before = read_task(rows, &row.tenant, task_id(message)?)?;
         let mut task = before.clone();
-        task.response
+        let own = task
+            .response
             .message
             .as_mut()
-            .filter(|own| own.id == message.id)?
-            .status = message.status;
+            .filter(|own| own.id == message.id)?;
+        (own.status, own.is_deferred) = (message.status, false);
         task.is_reached = matches!(
             message.status,
             MessageStatus::Sent | MessageStatus::Delivered

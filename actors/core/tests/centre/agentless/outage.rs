@@ -113,3 +113,28 @@ fn replies_go_first_but_probes_rotate() {
         ]
     );
 }
+
+#[test]
+fn deferred_recipients_do_not_hold_up_the_list() {
+    let (mut world, tasks) =
+        queued::<26>(std::array::from_fn(|n| u32::try_from(n).expect("small")));
+    attempt(&mut world, over_quota());
+    round(&mut world);
+    round(&mut world);
+    assert_eq!(counts(&world).messages["queued"], 20);
+    for _ in 0..20 {
+        attempt(
+            &mut world,
+            SendResult::Retry {
+                after_ms: HOUR / 2,
+                error: "450 4.1.2".to_owned(),
+            },
+        );
+    }
+    round(&mut world);
+    assert_eq!(claim(&mut world).len(), 6);
+    assert_eq!(task(&world, tasks[0]).note, "450 4.1.2");
+    world.advance(HOUR / 2);
+    attempt(&mut world, SendResult::Sent(Vec::new()));
+    assert_eq!(counts(&world).deferred, 19);
+}
