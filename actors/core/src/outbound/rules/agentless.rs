@@ -2,16 +2,14 @@
 //! so nobody is contacted twice.
 
 use crate::call::stages::playback::ANSWERED;
-use crate::conversation::{
-    ConversationParty, Medium, MessageContent, MessageSender, MessageStatus, OutboundMessage,
-};
+use crate::conversation::MessageStatus;
 use crate::ids::{AccountId, CallId, CampaignName, FlowName};
 use crate::limits;
-use crate::outbound::recipient::{NAME, VARIANT, address_key, is_address_key, render_template};
+use crate::outbound::recipient::VARIANT;
 use crate::outbound::response::{SurveyStatus, TaskMessage};
 use crate::outbound::rules::call_list::campaign_of;
 use crate::outbound::rules::eligibility::Outreach;
-use crate::outbound::rules::messages::TASK_HEADER;
+use crate::outbound::rules::messages::compose;
 use crate::outbound::task::{Task, TaskState, read_task};
 use crate::ports::Rows;
 use crate::site::{CampaignSpec, ContentSpec, Script, Site};
@@ -157,52 +155,4 @@ impl State {
         }
         Some(())
     }
-}
-
-/// A task's message, or why it can never be sent.
-fn compose(
-    rows: &dyn Rows,
-    spec: &ContentSpec,
-    account: &AccountId,
-    task: &Task,
-    level: u32,
-) -> Result<OutboundMessage, String> {
-    let (values, creative) = (
-        spec.task_variables(rows, task, level),
-        spec.creative_for(spec.variant_of(task)),
-    );
-    let (address, gap) = match account.medium() == Medium::Email {
-        true => (
-            Some(render_template("{email}", &values)?)
-                .filter(|address| address_key(address).is_some()),
-            "\n\n",
-        ),
-        false => (
-            (!is_address_key(task.number)).then(|| task.number.to_string()),
-            "\n",
-        ),
-    };
-    let mut content = MessageContent::text(
-        render_template(&creative.text.unwrap_or_default(), &values)? + gap + &spec.footer,
-    );
-    content
-        .headers
-        .insert(TASK_HEADER.to_owned(), task.id.to_string());
-    let to = ConversationParty {
-        address: address.ok_or("invalid address")?,
-        name: values.get(NAME).cloned().unwrap_or_default(),
-        claimed: String::new(),
-    };
-    let subject = render_template(&creative.subject.unwrap_or_default(), &values)?;
-    Ok(OutboundMessage {
-        account: account.clone(),
-        to,
-        subject,
-        content,
-        sender: MessageSender::Automatic,
-        dedup: None,
-        customer: task.customer.clone(),
-        case: task.case,
-        campaign: Some(task.campaign.clone()),
-    })
 }

@@ -1,20 +1,22 @@
-//! A campaign's SMS and e-mail in the outbox: limits, the last check before sending, and delivery status.
+//! A campaign's SMS and e-mail in the outbox: content, limits, the last check before sending, and delivery status.
 
 use crate::conversation::{
-    ConversationRow, Medium, Message, MessageId, MessageSender, MessageStatus, read,
+    ConversationParty, ConversationRow, Medium, Message, MessageContent, MessageId, MessageSender,
+    MessageStatus, OutboundMessage, read,
 };
+use crate::ids::AccountId;
 use crate::limits;
 use crate::number::E164;
-use crate::outbound::recipient::{EMAIL, address_key};
+use crate::outbound::recipient::{EMAIL, NAME, address_key, is_address_key, render_template};
 use crate::outbound::task::{Task, TaskState, is_do_not_call, read_task};
 use crate::ports::Rows;
 use crate::security::spending::{Limit, Payer, SpendingRow};
-use crate::site::{CampaignSpec, LimitSpec, Site};
+use crate::site::{CampaignSpec, ContentSpec, LimitSpec, Site};
 use crate::state::State;
 use crate::time::TimeMs;
 
 /// The message header that names its task.
-pub(crate) const TASK_HEADER: &str = "task";
+const TASK_HEADER: &str = "task";
 
 /// Why a campaign message is not sent now.
 pub(crate) enum WithholdReason {
@@ -282,4 +284,52 @@ pub(crate) fn task_id(message: &Message) -> Option<crate::ids::TaskId> {
         .filter(|_| message.sender == MessageSender::Automatic)?
         .parse()
         .ok()
+}
+
+/// A task's message, or why it can never be sent.
+pub(crate) fn compose(
+    rows: &dyn Rows,
+    spec: &ContentSpec,
+    account: &AccountId,
+    task: &Task,
+    level: u32,
+) -> Result<OutboundMessage, String> {
+    let (values, creative) = (
+        spec.task_variables(rows, task, level),
+        spec.creative_for(spec.variant_of(task)),
+    );
+    let (address, gap) = match account.medium() == Medium::Email {
+        true => (
+            Some(render_template("{email}", &values)?)
+                .filter(|address| address_key(address).is_some()),
+            "\n\n",
+        ),
+        false => (
+            (!is_address_key(task.number)).then(|| task.number.to_string()),
+            "\n",
+        ),
+    };
+    let mut content = MessageContent::text(
+        render_template(&creative.text.unwrap_or_default(), &values)? + gap + &spec.footer,
+    );
+    content
+        .headers
+        .insert(TASK_HEADER.to_owned(), task.id.to_string());
+    let to = ConversationParty {
+        address: address.ok_or("invalid address")?,
+        name: values.get(NAME).cloned().unwrap_or_default(),
+        claimed: String::new(),
+    };
+    let subject = render_template(&creative.subject.unwrap_or_default(), &values)?;
+    Ok(OutboundMessage {
+        account: account.clone(),
+        to,
+        subject,
+        content,
+        sender: MessageSender::Automatic,
+        dedup: None,
+        customer: task.customer.clone(),
+        case: task.case,
+        campaign: Some(task.campaign.clone()),
+    })
 }
