@@ -32,7 +32,7 @@ const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
 
 /// The first ten hours of each day from `BEGIN`.
-fn office() -> OpenTimes {
+pub fn office() -> OpenTimes {
     let days = (0..60).map(|day| TimeMs(BEGIN + day * DAY));
     OpenTimes {
         name: HoursName::from("office"),

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::conversation::change::check_envelope;
 use crate::conversation::keys::{self, AliasKind};
 use crate::conversation::{
     ConversationRow, Medium, Message, MessageContent, MessageId, MessageSender, MessageStatus,
@@ -246,7 +247,7 @@ impl State {
             if claimed.len() >= max {
                 break;
             }
-            let Ok((row, message)) = self.load_message(rows, account, id) else {
+            let Ok((mut row, mut message)) = self.load_message(rows, account, id) else {
                 continue;
             };
             if let Some(due) = self.predecessor_due(rows, &row, &message) {
@@ -258,7 +259,10 @@ impl State {
                 self.save_conversation(rows, row);
                 continue;
             }
-            let refusal = self.sms_rejection(rows, &row, &message.sender, &message.content);
+            let refusal = self
+                .refresh_content(rows, &mut row, &mut message)
+                .err()
+                .or_else(|| self.sms_rejection(rows, &row, &message.sender, &message.content));
             self.update_message(rows, &row, message, |message| {
                 if message.status == MessageStatus::Sending && !resend {
                     (message.status, message.due) = (MessageStatus::Unknown, None);
@@ -276,6 +280,23 @@ impl State {
             self.save_conversation(rows, row);
         }
         claimed
+    }
+
+    /// Applies any correction that a campaign has had since its message was queued.
+    fn refresh_content(
+        &self,
+        rows: &dyn Rows,
+        row: &mut ConversationRow,
+        message: &mut Message,
+    ) -> Result<(), String> {
+        if let Some(current) = self.recompose_message(rows, row, message).transpose()? {
+            check_envelope(&row.party, &current.subject, &current.content)?;
+            message.content = current.content;
+            if row.medium() == Medium::Email {
+                row.subject = current.subject;
+            }
+        }
+        Ok(())
     }
 
     /// After a restore: the old cluster has probably sent what was in the outbox of the backup.

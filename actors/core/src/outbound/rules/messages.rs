@@ -182,6 +182,30 @@ impl State {
         waits.then_some(WithholdReason::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)))
     }
 
+    /// A queued campaign message with the campaign's current content. `None` for other messages, and for an SMS that
+    /// is partly sent.
+    pub(crate) fn recompose_message(
+        &self,
+        rows: &dyn Rows,
+        row: &ConversationRow,
+        message: &Message,
+    ) -> Option<Result<OutboundMessage, String>> {
+        let is_unsent = message.status == MessageStatus::Queued && message.accepted.is_empty();
+        let id = task_id(message).filter(|_| is_unsent && self.has_level(3))?;
+        let task = read_task(rows, &row.tenant, id)?;
+        let content = &self.site(&row.tenant)?.campaign(&task.campaign)?.content;
+        if content.medium() != Some(row.medium()) {
+            return Some(Err("the campaign has changed its channel".to_owned()));
+        }
+        Some(compose(
+            rows,
+            content,
+            &row.account,
+            &task,
+            self.meta.feature_level,
+        ))
+    }
+
     /// Until when a carrier may deliver a campaign message, at most `limit`. `None` for other messages.
     pub fn delivery_deadline(
         &self,

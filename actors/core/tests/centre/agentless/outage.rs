@@ -1,6 +1,7 @@
 //! Message campaigns while their provider fails.
 
 use strowger_core::conversation::{ConversationAction, OutboundMessage};
+use strowger_core::state::command::SiteApply;
 
 use super::*;
 
@@ -137,4 +138,33 @@ fn deferred_recipients_do_not_hold_up_the_list() {
     world.advance(HOUR / 2);
     attempt(&mut world, SendResult::Sent(Vec::new()));
     assert_eq!(counts(&world).deferred, 19);
+}
+
+#[test]
+fn queued_messages_get_the_corrected_content() {
+    let (mut world, [_, second]) = queued([0, 1]);
+    let correct = |world: &mut World, base: u64, text: &str| {
+        let mut site = world.state(|state| Site::clone(state.site(&tenant()).expect("a site")));
+        for spec in site.records.campaigns.values_mut() {
+            spec.content.creative.text = Some(text.to_owned());
+            spec.content.creative.subject = Some(text.to_owned());
+        }
+        let reply = world.propose(Command::SiteApply(SiteApply {
+            site: site.into(),
+            text: String::new(),
+            base,
+            secrets: Vec::new(),
+            times: vec![crate::tasks::office()],
+        }));
+        assert_eq!(reply, Reply::Site { version: base + 1 });
+    };
+    correct(&mut world, 2, "Price 99");
+    let id = attempt(&mut world, SendResult::Sent(Vec::new()));
+    let message = read::message(&world.copy.rows, id).expect("stored");
+    let row = read::conversation(&world.copy.rows, id.conversation).expect("stored");
+    assert!(message.content.text.starts_with("Price 99"));
+    assert_eq!(row.subject, "Price 99");
+    correct(&mut world, 3, "Price {amount}");
+    assert_eq!(claim(&mut world), []);
+    assert!(task(&world, second).note.contains("amount"));
 }
