@@ -35,6 +35,8 @@ pub const LISTED_MESSAGES: usize = 10_000;
 pub const CURSOR_GAPS: usize = 40;
 /// A UID that the server has not listed for at least this long counts as expunged.
 pub const GAP_LIFETIME: Duration = Duration::from_secs(86_400);
+/// A download that looks truncated is accepted once its length has been stable for this long.
+pub const TRUNCATION_TIMEOUT: Duration = Duration::from_secs(900);
 /// An encoded e-mail; it fits 25 MB of attachments in base64. Larger ones are set aside, as for the next three limits.
 pub const EMAIL_BYTES: u32 = 36 << 20;
 /// The header section of a MIME part.

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use super::cursor::Cursor;
 use super::imap::{ListedMessage, Listing};
+use super::truncation::ShortDownload;
 use crate::limits;
 
 const DOWNLOAD_BACKOFF: Backoff = Backoff::from_secs(1, 60);
@@ -20,6 +21,7 @@ pub(super) struct Pending {
     pub listed: Option<ListedMessage>,
     pub failures: u32,
     pub error: String,
+    pub short: ShortDownload,
     retry_at: Option<Instant>,
 }
 

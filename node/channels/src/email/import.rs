@@ -25,6 +25,7 @@ pub(super) async fn import(
     raw: Vec<u8>,
     position: &Position,
     novelty: ReplayStatus,
+    note: Option<&str>,
 ) -> Result<Option<(Vec<u8>, String)>, String> {
     let raw = Arc::new(raw);
     let shared = Arc::clone(&raw);
@@ -56,6 +57,9 @@ pub(super) async fn import(
         .map_err(reason)?;
     if origin == Origin::AutoReply {
         message.routing = InboundRouting::Store;
+    }
+    if let Some(note) = note {
+        message.content.text.extend(["\n\n[", note, "]"]);
     }
     let is_own = message
         .from

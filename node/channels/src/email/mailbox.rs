@@ -9,11 +9,12 @@ use strowger_service::conversation;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use super::backlog::Backlog;
+use super::backlog::{Backlog, Pending};
 use super::cursor::{Cursor, Position};
 use super::imap::{Imap, ListedMessage, Refusable, suggested_backoff};
 use super::import;
 use super::replay::{ErasedSenders, ReplayStatus};
+use super::truncation::SizeCheck;
 use crate::connector::{Connector, Session, reason, with_timeout};
 use crate::limits;
 
@@ -39,6 +40,7 @@ impl Connector for Receiver {
         let folder = known.get_or_insert_with(|| Folder {
             session: session.clone(),
             backlog: Backlog::new(cursor),
+            sizes: SizeCheck::default(),
             committed,
         });
         let mut quiet_listings = 0_u32;
@@ -115,6 +117,7 @@ async fn resume(session: &Session, imap: &mut Imap) -> Result<Cursor, String> {
 struct Folder {
     session: Session,
     backlog: Backlog,
+    sizes: SizeCheck,
     /// The cursor that this node last committed or loaded.
     committed: String,
 }
@@ -126,11 +129,12 @@ impl Folder {
             while let Some(oldest) = self.backlog.make_room() {
                 self.give_up(oldest).await?;
             }
-            let Some(listed) = self.backlog.pending.get(&uid).map(|one| one.listed) else {
+            let Some(pending) = self.backlog.pending.get_mut(&uid) else {
                 continue;
             };
             let started = Instant::now();
-            let (error, is_connected) = match download(imap, uid, listed).await {
+            let downloaded = download(imap, uid, pending, &mut self.sizes).await;
+            let (error, is_connected) = match downloaded {
                 Ok(Ok(message)) => {
                     if Box::pin(self.store(uid, message, &mut erased)).await? {
                         imap.mark_seen(uid).await?;
@@ -152,11 +156,11 @@ impl Folder {
         Ok(())
     }
 
-    /// Commits a message with the cursor. False if it was skipped or set aside, and so stays unread.
+    /// Commits a message with the cursor. False if it was skipped, set aside or truncated, and so stays unread.
     async fn store(
         &mut self,
         uid: u32,
-        (listed, raw): (ListedMessage, Vec<u8>),
+        Download { listed, raw, note }: Download,
         erased: &mut ErasedSenders,
     ) -> Result<bool, String> {
         let (session, cursor, position) = (&self.session, &self.backlog.cursor, self.position(uid));
@@ -174,9 +178,9 @@ impl Folder {
                 format!("{size} bytes exceed the limit of {limit}; only the header is attached"),
             ))
         } else {
-            import::import(session, raw, &position, novelty).await?
+            import::import(session, raw, &position, novelty, note.as_deref()).await?
         };
-        let is_imported = rejected.is_none();
+        let is_imported = rejected.is_none() && note.is_none();
         if let Some((raw, why)) = rejected {
             import::set_aside(session, raw, &position, format!("{why} (UID {uid})")).await?;
         }
@@ -246,20 +250,28 @@ impl Drop for Folder {
     }
 }
 
+struct Download {
+    listed: ListedMessage,
+    raw: Vec<u8>,
+    /// Set if it looks truncated.
+    note: Option<String>,
+}
+
 async fn download(
     imap: &mut Imap,
     uid: u32,
-    listed: Option<ListedMessage>,
-) -> Refusable<(ListedMessage, Vec<u8>)> {
-    let listed = match listed {
+    pending: &mut Pending,
+    sizes: &mut SizeCheck,
+) -> Refusable<Download> {
+    let listed = match pending.listed {
         Some(listed) => Ok(listed),
         None => imap.metadata(uid).await?,
     };
     Ok(match listed {
-        Ok(listed) => imap
-            .download(uid, listed.size)
-            .await?
-            .map(|raw| (listed, raw)),
+        Ok(listed) => imap.download(uid, listed.size).await?.and_then(|raw| {
+            let note = sizes.check(&raw, listed.size, &mut pending.short)?;
+            Ok(Download { listed, raw, note })
+        }),
         Err(refusal) => Err(refusal),
     })
 }

@@ -14,6 +14,7 @@ mod parse;
 mod replay;
 mod smtp;
 mod thread;
+mod truncation;
 pub mod unsubscribe;
 
 use rustls_pki_types::CertificateDer;
