@@ -69,28 +69,29 @@ impl Subscriber {
 /// The header fields of a campaign message.
 pub(super) fn headers(session: &Session, recipient: &str) -> Vec<(&'static str, String)> {
     let (context, spec) = (&session.context, &session.spec.email);
-    let mailto = format!("mailto:{}?subject=unsubscribe", spec.address);
     // Nodes of earlier levels know no tokens.
-    let subscriber =
-        Subscriber::of(session, recipient).filter(|_| context.state.read().has_level(3));
-    let Some(token) = subscriber.map(|subscriber| subscriber.token(&context.vault)) else {
-        return vec![("List-Unsubscribe", format!("<{mailto}>"))];
-    };
-    let mailto = format!("<{mailto}%20{token}>");
+    let token = Subscriber::of(session, recipient)
+        .filter(|_| context.state.read().has_level(3))
+        .map(|subscriber| subscriber.token(&context.vault));
     let public = || context.site().ok()?.web.as_ref().map(Web::origin);
-    let Some(origin) = spec.unsubscribe_url.clone().or_else(public) else {
-        return vec![("List-Unsubscribe", mailto)];
-    };
-    vec![
-        (
-            "List-Unsubscribe",
-            format!("<{origin}/unsubscribe/{token}>, {mailto}"),
-        ),
+    let origin = spec.unsubscribe_url.clone().or_else(public);
+    let link = origin
+        .zip(token.as_ref())
+        .map(|(origin, token)| format!("<{origin}/unsubscribe/{token}>"));
+    let one_click = link.is_some().then(|| {
         (
             "List-Unsubscribe-Post",
             "List-Unsubscribe=One-Click".to_owned(),
-        ),
-    ]
+        )
+    });
+    // Without IMAP, nothing would read the request.
+    let mailto = spec.imap.is_some().then(|| {
+        let token = token.map_or_else(String::new, |token| format!("%20{token}"));
+        format!("<mailto:{}?subject=unsubscribe{token}>", spec.address)
+    });
+    let targets: Vec<String> = link.into_iter().chain(mailto).collect();
+    let list = (!targets.is_empty()).then(|| ("List-Unsubscribe", targets.join(", ")));
+    list.into_iter().chain(one_click).collect()
 }
 
 /// Honours a token in the subject, whatever address it comes from. An agent sees the message only if it may say more.
