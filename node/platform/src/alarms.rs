@@ -126,8 +126,17 @@ impl NodeAlarms {
     pub fn list(&self) -> Vec<NodeAlarm> {
         let mut list: Vec<NodeAlarm> = self.0.held.lock().values().cloned().collect();
         list.sort_by_key(|one| (std::cmp::Reverse(one.severity), one.since));
-        list.truncate(CONDITIONS_MAX);
-        list
+        // Codes take turns, so that one cannot crowd out the others.
+        let (mut counts, mut ranked) = (BTreeMap::<String, usize>::new(), Vec::new());
+        for (position, one) in list.into_iter().enumerate() {
+            let turn = counts.entry(one.code.clone()).or_default();
+            *turn += 1;
+            ranked.push((*turn, position, one));
+        }
+        ranked.sort_by_key(|(turn, ..)| *turn);
+        ranked.truncate(CONDITIONS_MAX);
+        ranked.sort_by_key(|(_, position, _)| *position);
+        ranked.into_iter().map(|(.., one)| one).collect()
     }
 }
 
@@ -260,6 +269,16 @@ mod tests {
         assert_eq!(list.len(), CONDITIONS_MAX);
         assert!(list.iter().all(|one| one.what.len() <= 256));
         assert_eq!(conditions.0.held.lock().len(), HELD_MAX);
+    }
+
+    #[test]
+    fn one_code_does_not_crowd_out_others() {
+        let conditions = NodeAlarms::default();
+        for n in 0..CONDITIONS_MAX {
+            conditions.critical("SW0810", n.to_string(), "down", "check");
+        }
+        conditions.warning("SW0672", "shop", "down", "check");
+        assert_eq!(conditions.list()[CONDITIONS_MAX - 1].code, "SW0672");
     }
 
     #[test]
