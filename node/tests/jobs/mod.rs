@@ -132,12 +132,15 @@ async fn failures_are_listed_and_resolved_by_filter() {
             "{filter}"
         );
     }
-    for filter in [
-        json!({"kind": "crm"}),
-        json!({"to": "2020-01-01"}),
-        json!({"campaign": "spring"}),
-    ] {
+    for filter in [json!({"kind": "crm"}), json!({"to": "2020-01-01"})] {
         assert_eq!(bench.change_jobs("discard", filter).await, 0);
+    }
+    for filter in [json!({"campaign": "typo"}), json!({"target": "typo"})] {
+        assert_eq!(
+            bench.ask("POST", "/v1/jobs/retry", Some(&filter)).await.0,
+            404,
+            "{filter}"
+        );
     }
     queue.is_repaired.store(true, Ordering::Relaxed);
     assert_eq!(

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::Query;
 use strowger_api as api;
+use strowger_core::ids::CampaignName;
 use strowger_core::operations::dead_letter::DeadLetterChange;
 use strowger_core::operations::job::{JOB_BATCH, Job, JobChange, JobKind, JobState, QueueId};
 use strowger_core::state::command::{Command, Reply};
@@ -107,12 +108,16 @@ async fn select(
         ));
     }
     set_audit_target(if terms.is_empty() { "all" } else { &terms });
+    let target = filter.query.target.clone();
     let (mut selection, queues): (Selection, Vec<QueueId>) = read_jobs(context, move |jobs| {
         (filter.select(jobs), filter.queues(jobs))
     })
     .await?;
     if let Some(id) = id.filter(|_| selection.count == 0) {
         return Err(ApiError::not_found(format!("job {id}")));
+    }
+    if let Some(target) = target.filter(|_| queues.is_empty()) {
+        return Err(ApiError::not_found(format!("job target {target}")));
     }
     // A paused queue is probed even if none of its jobs has been tried.
     let state = context.state.read();
@@ -121,6 +126,17 @@ async fn select(
         .filter(|id| state.has_level(3) && view::queue(&state, id).paused)
         .collect();
     Ok(selection)
+}
+
+/// A removed campaign keeps its row, and may still have jobs.
+fn check_campaign(context: &NodeContext, name: &str) -> Result<(), ApiError> {
+    let site = context.site()?;
+    let configured = site.records.campaigns.keys().map(CampaignName::as_str);
+    let key = (site.tenant.clone(), CampaignName::from(name));
+    if site.campaign(&key.1).is_some() || context.state.read().campaigns.contains_key(&key) {
+        return Ok(());
+    }
+    Err(ApiError::unknown_name("campaign", name, configured))
 }
 
 struct Filter {
@@ -172,6 +188,9 @@ impl Filter {
                 "error" => format!("error={}", strowger_platform::failure::redact(value)),
                 _ => format!("{name}={value}"),
             });
+        }
+        if let Some(name) = &query.campaign {
+            check_campaign(context, name)?;
         }
         let zone = context.zone();
         query.error = query.error.map(|text| text.to_lowercase());
