@@ -17,3 +17,5 @@ pub const SMTP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(300);
 pub const SMTP_PROBE_SESSION: Duration = Duration::from_secs(120);
 /// How long the connection for notifications stays idle. Exchange Online allows a mailbox three connections.
 pub const NOTIFICATION_IDLE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The replies before STARTTLS together. A server that sends more is disconnected.
+pub const SMTP_PLAINTEXT_BYTES: u64 = 64 << 10;

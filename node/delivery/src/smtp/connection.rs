@@ -7,20 +7,18 @@ use std::time::Duration;
 use lettre::Message;
 use lettre::transport::smtp::Error;
 use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS, Mechanism};
-use lettre::transport::smtp::client::{
-    AsyncSmtpConnection, Certificate, CertificateStore, TlsParameters,
-};
+use lettre::transport::smtp::client::AsyncSmtpConnection;
 use lettre::transport::smtp::commands::{Data, Mail, Noop, Rcpt, Rset};
 use lettre::transport::smtp::extension::{ClientId, Extension, MailBodyParameter, MailParameter};
 use lettre::transport::smtp::response::Response;
 use rustls_pki_types::CertificateDer;
 use strowger_platform::failure::{Failure, Scope};
-use strowger_platform::http_client::roots;
-use strowger_platform::mail_server::{Encryption, Endpoint};
+use strowger_platform::mail_server::Endpoint;
 use tokio::time::{Instant, timeout};
 
 use super::PARTIAL;
-use super::reply::{Refusal, Stage, assigned_id};
+use super::reply::{Phase, Refusal, assigned_id};
+use super::stream::Stream;
 use super::{Account, Secret};
 use crate::limits;
 
@@ -185,7 +183,7 @@ async fn log_in(account: &impl Account) -> Result<AsyncSmtpConnection, String> {
     let endpoint = Endpoint::smtp(&server.url).ok_or("invalid SMTP URL")?;
     let mut smtp = connect(&server, &endpoint)
         .await
-        .map_err(|error| format!("cannot connect to {}: {}", server.url, describe(&error)))?;
+        .map_err(|error| format!("cannot connect to {}: {error}", server.url))?;
     // A relay that trusts our address offers no AUTH.
     let known = [Mechanism::Plain, Mechanism::Login, Mechanism::Xoauth2];
     let offered = smtp.server_info().get_auth_mechanism(&known);
@@ -209,34 +207,16 @@ async fn log_in(account: &impl Account) -> Result<AsyncSmtpConnection, String> {
     Err(format!("authentication failed: {}", describe(&error)))
 }
 
-async fn connect(server: &Server, endpoint: &Endpoint) -> Result<AsyncSmtpConnection, Error> {
+async fn connect(server: &Server, endpoint: &Endpoint) -> Result<AsyncSmtpConnection, String> {
     let hello = server
         .ehlo_name
         .clone()
         .map(ClientId::Domain)
         .unwrap_or_default();
-    let implicit = match endpoint.encryption {
-        Encryption::Implicit => Some(tls(server, endpoint)?),
-        Encryption::StartTls | Encryption::None => None,
-    };
-    let (address, limit) = (
-        (endpoint.host.as_str(), endpoint.port),
-        Some(limits::MAIL_REACHED),
-    );
-    let mut smtp =
-        AsyncSmtpConnection::connect_tokio1(address, limit, &hello, implicit, None).await?;
-    if endpoint.encryption == Encryption::StartTls {
-        smtp.starttls(tls(server, endpoint)?, &hello).await?;
-    }
-    Ok(smtp)
-}
-
-fn tls(server: &Server, endpoint: &Endpoint) -> Result<TlsParameters, Error> {
-    let mut tls = TlsParameters::builder(endpoint.host.clone());
-    for root in roots(&server.authorities) {
-        tls = tls
-            .certificate_store(CertificateStore::None)
-            .add_root_certificate(Certificate::from_der(root.to_vec())?);
-    }
-    tls.build()
+    let stream = Stream::open(endpoint, &server.authorities, &hello)
+        .await
+        .map_err(|error| error.to_string())?;
+    AsyncSmtpConnection::connect_with_transport(Box::new(stream), &hello)
+        .await
+        .map_err(|error| describe(&error))
 }

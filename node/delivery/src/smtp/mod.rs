@@ -2,6 +2,7 @@
 
 mod connection;
 pub mod reply;
+mod stream;
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;

@@ -98,8 +98,6 @@ fn allowed_states(cell: &Provider, item: &str) -> &'static [State] {
         (Fault::BadItem, _) if !cell.has_recovered() => &[Failed],
         (Fault::LostReply, Smtp | Smpp | Twilio) | (Fault::EmptySuccess, Twilio) => &[Unknown],
         (Fault::Stall, Smtp | Smpp | Twilio) => &[Done, Unknown],
-        // lettre cannot parse a reply without text.
-        (Fault::EmptySuccess, Smtp) => &[Done, Unknown],
         // The callee's phone rang, so the call may cost its attempt.
         (Fault::EmptySuccess, Sip) => &[Done, Failed],
         _ => &[Done],
