@@ -130,7 +130,8 @@ pub fn check_refunds<'r>(
         if is_spent
             && *count <= 2
             && record.cause.status == OUTAGE_STATUS
-            && rejection(record) == Some(OUTAGE_STATUS)
+            && trunk_legs(&record.legs)
+                .all(|leg| leg.cause.is_some_and(|cause| cause.status == OUTAGE_STATUS))
         {
             return Err(format!(
                 "{} spent an attempt on {} during an outage",

@@ -6,7 +6,7 @@ use crate::trunk::is_carrier_rejection;
 /// The scope of a failed call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SipScope {
-    /// The carrier did its job: busy, no answer, an unknown number.
+    /// The carrier did its job: busy, no answer, an unknown number. Only a long run of one result is suspect.
     Callee,
     /// The carrier's only if it hits several numbers in a row.
     Ambiguous,
@@ -16,8 +16,20 @@ pub enum SipScope {
     Account,
 }
 
-/// Classifies the end of a leg that has not rung. `is_instant`: it came at once, without any 18x.
-pub fn classify(cause: Cause, is_instant: bool, has_retry_after: bool) -> SipScope {
+/// What preceded a final response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SetupPhase {
+    /// It came at once, without an 18x.
+    Instant,
+    /// It came later, without an 18x.
+    Delayed,
+    /// Ringing or early media.
+    Alerting,
+}
+
+/// Classifies the end of an unanswered leg.
+pub fn classify(cause: Cause, phase: SetupPhase, has_retry_after: bool) -> SipScope {
+    let is_alerting = phase == SetupPhase::Alerting;
     // Without a Reason header, the Q.850 cause only repeats the status.
     let reason = Some(cause.q850).filter(|q850| *q850 != Cause::from_status(cause.status).q850);
     match (cause.status, reason) {
@@ -25,10 +37,17 @@ pub fn classify(cause: Cause, is_instant: bool, has_retry_after: bool) -> SipSco
         (401 | 402 | 407, _) => SipScope::Account,
         // Unallocated, busy, no answer, absent, changed, out of order, invalid format.
         (_, Some(1 | 17..=20 | 22 | 27 | 28)) => SipScope::Callee,
+        // Cleared or rejected at the phone.
+        (_, Some(16 | 21)) if is_alerting => SipScope::Callee,
         // The Q.850 class "resource unavailable".
         (429 | 503, _) | (_, Some(34..=47)) => SipScope::Carrier,
         (500..=599, _) if has_retry_after => SipScope::Carrier,
-        (480 | 603, _) if is_instant => SipScope::Ambiguous,
+        // No route, service unavailable or a protocol error. Carriers also send these for single dead numbers.
+        (500 | 502, _) | (_, Some(2 | 3 | 25 | 49..=87 | 95..=101 | 103..=111)) => {
+            SipScope::Ambiguous
+        }
+        _ if is_alerting => SipScope::Callee,
+        (480, _) if phase == SetupPhase::Instant => SipScope::Ambiguous,
         (status, _) if status == 408 || is_carrier_rejection(status) => SipScope::Ambiguous,
         _ => SipScope::Callee,
     }

@@ -23,8 +23,12 @@ pub struct AutoDial {
     pub progress: DialProgress,
     /// Set if the call is to cost no attempt.
     pub refund: Option<Refund>,
-    /// Whether a bot has responded; `None` until a session has either responded or ended.
-    pub bot_responded: Option<bool>,
+    /// The callee may have noticed one of its legs.
+    pub may_have_rung: bool,
+    /// Whether a bot has served the callee; `None` until a session has either responded or ended.
+    pub bot_served: Option<bool>,
+    /// The first response of a bot session that has yet to succeed.
+    pub bot_active_at: Option<TimeMs>,
 }
 
 /// What the carrier has said on one leg.
@@ -38,6 +42,8 @@ pub struct DialProgress {
     pub ringing_at: Option<TimeMs>,
     /// The final response, and its `Retry-After` in seconds.
     pub response: Option<(String, Option<u32>)>,
+    /// The status of its failure; 0 for any ring timeout.
+    pub status: Option<u16>,
     /// It failed, possibly by the carrier's fault.
     pub has_failed: bool,
     /// The callee answered. Later legs are transfers, which no breaker holds back.
@@ -66,6 +72,19 @@ pub struct Refunds {
     pub strikes: u32,
     /// Calls that disturbed the callee.
     pub rung: u32,
+    /// The status of the last failure that was put down to the number. Its repetition says nothing about the trunk.
+    pub known_status: Option<u16>,
+}
+
+/// A spent attempt that is refunded if it helps to open a breaker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Dispute {
+    /// The call.
+    pub call: CallId,
+    /// The callee may have noticed it.
+    pub has_rung: bool,
+    /// It ended with a callee result, which only a run of identical results refunds.
+    pub is_callee_result: bool,
 }
 
 /// The decision that a call costs no attempt.
@@ -73,8 +92,8 @@ pub struct Refunds {
 pub struct Refund {
     /// The item's refunds, including this one.
     pub refunds: Refunds,
-    /// The delay before the item is due again, ms.
-    pub delay_ms: u64,
+    /// The delay before the item is due again, ms; `None` = the full pause between its attempts.
+    pub delay_ms: Option<u64>,
     /// For the item's note.
     pub reason: String,
     /// The callee may have noticed the call, so it stays in the history and counts for daily limits.
@@ -120,41 +139,57 @@ impl fmt::Display for DialHold {
     }
 }
 
-impl AutoDial {
-    /// The refund if the call ends like this.
-    pub(crate) fn refund_for(&self, how: Disposition) -> Option<Refund> {
-        if how == Disposition::NodeLost && !self.progress.is_answered {
-            return self.rung_refund(
-                "the call was lost with its node".to_owned(),
-                limits::LOST_REDIAL_MS,
-            );
-        }
-        self.refund.clone()
-    }
-
+impl Refunds {
     /// A refund for a call that may have disturbed the callee, unless the item has had too many.
-    pub(crate) fn rung_refund(&self, reason: String, delay_ms: u64) -> Option<Refund> {
-        let rung = self.refunds.rung + 1;
+    pub(crate) fn rung_refund(self, reason: String) -> Option<Refund> {
+        let rung = self.rung + 1;
         (rung <= limits::RUNG_REFUNDS).then_some(Refund {
-            refunds: Refunds {
-                rung,
-                ..self.refunds
-            },
-            delay_ms,
+            refunds: Self { rung, ..self },
+            delay_ms: None,
             reason,
             has_rung: true,
         })
     }
 }
 
+impl AutoDial {
+    /// The refund if the call ends like this.
+    pub(crate) fn refund_for(&self, how: Disposition) -> Option<Refund> {
+        if how == Disposition::NodeLost && !self.progress.is_answered {
+            let refund = self
+                .refunds
+                .rung_refund("the call was lost with its node".to_owned())?;
+            return Some(Refund {
+                delay_ms: Some(limits::LOST_REDIAL_MS),
+                ..refund
+            });
+        }
+        let refund = self.refund.clone()?;
+        if self.may_have_rung && !refund.has_rung {
+            return refund.refunds.rung_refund(refund.reason);
+        }
+        Some(refund)
+    }
+
+    /// Set if the call's failure may yet turn out to be a provider's.
+    pub(crate) fn dispute(&self, call: CallId) -> Option<Dispute> {
+        let is_rejected = self.progress.status.is_some();
+        (is_rejected || self.bot_served == Some(false)).then_some(Dispute {
+            call,
+            has_rung: self.may_have_rung,
+            is_callee_result: is_rejected && !self.progress.has_failed,
+        })
+    }
+}
+
 impl CallRow {
-    /// True for a campaign call whose callee has heard neither its bot nor an agent.
-    pub(crate) fn is_silent_bot_call(&self) -> bool {
+    /// True for a campaign call whose callee was served by neither its bot nor an agent.
+    pub(crate) fn is_failed_bot_call(&self) -> bool {
         self.answered_at.is_none()
             && self
                 .auto_dial
                 .as_ref()
-                .is_some_and(|dial| dial.bot_responded == Some(false))
+                .is_some_and(|dial| dial.bot_served == Some(false))
     }
 
     /// Set while this is an automatic call that its callee has not answered.

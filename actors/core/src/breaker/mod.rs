@@ -44,6 +44,8 @@ pub struct BreakerRow {
     pub open: Option<OpenBreaker>,
     /// The items that have failed since the last accepted leg, in dial order.
     streak: Vec<FailedItem>,
+    /// The last answer and the callee results since, in dial order.
+    results: Vec<CalleeResult>,
     /// The newest accepted leg, and when it was dialled.
     accepted: Option<(LegId, TimeMs)>,
     /// The newest leg that failed during an outage.
@@ -65,10 +67,24 @@ pub struct OpenBreaker {
     pub reason: String,
     /// The earliest time of the next probe call. Bots are probed on the leader's own timer.
     pub probe_at: TimeMs,
-    /// Failed probe calls.
+    /// Failed probe calls of a trunk, or trial calls of a bot.
     pub probes: u32,
     /// A bot accepted its sessions but stayed silent, so only audio proves its recovery.
     pub needs_audio: bool,
+    /// A bot has passed a probe, and gets one trial call at a time.
+    pub is_half_open: bool,
+    /// The status of the identical callee results that opened a trunk's breaker. Only another result closes it.
+    pub run_status: Option<u16>,
+}
+
+/// An answer, or a failure that seems to be the callee's.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct CalleeResult {
+    leg: LegId,
+    /// `None` for an answer.
+    status: Option<u16>,
+    /// The attempt to refund if the breaker opens.
+    charged: Option<(TaskId, CallId)>,
 }
 
 /// A task, callback or fax in a streak.
@@ -81,8 +97,19 @@ struct FailedItem {
     certain: usize,
     /// It also failed before the provider accepted another call.
     is_suspect: bool,
+    /// It failed after a 180, or after the bot's first response.
+    is_late: bool,
     /// The attempt to refund if the breaker opens.
     charged: Option<(TaskId, CallId)>,
+}
+
+impl OpenBreaker {
+    /// Schedules a trunk's next probe after a failed one.
+    fn back_off(&mut self, now: TimeMs) {
+        self.probes = self.probes.saturating_add(1);
+        let stretched = (now.since(self.since) / 10).min(limits::PROBE_DELAY_MAX_MS);
+        self.probe_at = now.plus(limits::PROBE_BACKOFF.delay_ms(self.probes).max(stretched));
+    }
 }
 
 impl BreakerRow {
@@ -92,6 +119,7 @@ impl BreakerRow {
             provider,
             open: None,
             streak: Vec::new(),
+            results: Vec::new(),
             accepted: None,
             outage_leg: None,
             closed_at: None,
@@ -109,6 +137,17 @@ impl BreakerRow {
         }
         let place = self.streak.partition_point(|one| one.leg < failed.leg);
         self.streak.insert(place, failed);
+    }
+
+    /// True if a 180, or a bot's first response, is more than any of the failed calls got.
+    fn is_cleared_by_progress(&self) -> bool {
+        !self.streak.is_empty()
+            && self.streak.iter().all(|one| !one.is_late)
+            && self.run_status().is_none()
+    }
+
+    pub(crate) fn run_status(&self) -> Option<u16> {
+        self.open.as_ref()?.run_status
     }
 
     /// The first and last leg of the newest failures, if they suffice to open the breaker.

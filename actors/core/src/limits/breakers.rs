@@ -8,6 +8,21 @@ pub const BREAKER_FAILURES: usize = 3;
 /// Failed items that a breaker remembers; the oldest is dropped.
 pub const BREAKER_STREAK: usize = 32;
 
+/// Consecutive identical callee results that open a breaker. If 70% of a list is dead, one call in 4,000 ends such a run.
+pub const IDENTICAL_RESULTS: usize = 20;
+
+/// The same for ring timeouts, which are the usual result of many lists.
+pub const IDENTICAL_NO_ANSWERS: usize = 100;
+
+/// Callee results that a breaker remembers; the oldest is dropped.
+pub const BREAKER_RESULTS: usize = 128;
+
+/// A bot session has succeeded once it has lasted this long after the first response, ms.
+pub const BOT_PROOF_MS: u64 = 20_000;
+
+/// The delay before a bot is probed, by failed trial calls. Each of them disturbs a callee.
+pub const TRIAL_BACKOFF: Backoff = Backoff::from_secs(2, 300);
+
 /// The delay before a probe, by failed probes.
 pub const PROBE_BACKOFF: Backoff = Backoff::from_secs(2, 30);
 
@@ -38,10 +53,10 @@ pub const DIAL_RECHECK_MS: u64 = 2_000;
 /// Ringing proves a trunk after this time, since some carriers send 180 before they route a call, ms.
 pub const RINGING_PROOF_MS: u64 = 1_000;
 
-/// A 480 or 603 within this time and without progress may be the carrier's, ms.
+/// A call that is rejected within this time and without an 18x has not rung, ms.
 pub const INSTANT_REJECTION_MS: u64 = 2_000;
 
-/// So may a call that we cancel after this time without progress, ms.
+/// A call that lasts this long without an answer has timed out, ms.
 pub const NO_PROGRESS_MS: u64 = 14_000;
 
 /// The delay before a refunded item is redialled, by earlier refunds.
@@ -56,7 +71,7 @@ pub const STRIKES: u32 = 2;
 /// The same if the breaker has opened since the item first failed: the carrier may be flapping.
 pub const STRIKES_AFTER_OUTAGE: u32 = 6;
 
-/// Refunds in a row of calls that disturbed the callee. Further ones spend attempts.
+/// An item's refunds of calls that may have disturbed the callee. Further ones spend attempts.
 pub const RUNG_REFUNDS: u32 = 3;
 
 /// A callback or fax that was lost with its node is redialled after this time, ms.

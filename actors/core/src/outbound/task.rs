@@ -8,7 +8,7 @@ pub mod keys;
 
 use serde::{Deserialize, Serialize};
 
-use crate::breaker::dial::Refunds;
+use crate::breaker::dial::{Dispute, Refunds};
 use crate::call::Disposition;
 use crate::crm::history::WrittenBy;
 use crate::encoding::decode_row;
@@ -162,7 +162,7 @@ pub struct Task {
     pub refunds: Refunds,
     /// Its last call, if that spent an attempt but may have failed by a provider's fault.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub disputed: Option<CallId>,
+    pub disputed: Option<Dispute>,
 }
 
 impl Task {

@@ -457,7 +457,7 @@ pub enum Command {
         /// The node.
         node: NodeId,
     },
-    /// A probe has found this voice bot working, which closes its breaker.
+    /// A probe has found this voice bot working, which allows a trial call.
     BotRecovered(TenantId, String),
 }
 

@@ -45,7 +45,14 @@ fn report(world: &mut World, call: CallId, prompt: u32, status: BotStatus) {
         ("verstat".into(), "passed".into()),
     ]
     .into();
-    let (leg, report) = (world.caller_leg(call), BotReport { data, status });
+    let (leg, report) = (
+        world.caller_leg(call),
+        BotReport {
+            data,
+            status,
+            error: String::new(),
+        },
+    );
     world.observe(
         call,
         vec![Observation::Bot {

@@ -1,5 +1,7 @@
 //! Circuit breakers of trunks and bots, refunded attempts, and `cps_out`.
 
+mod late_failures;
+
 use strowger_core::breaker::dial::CarrierResponse;
 use strowger_core::call::{Caller, Cause, DesiredLegState, Disposition, LegRole};
 use strowger_core::conversation::{
@@ -11,8 +13,8 @@ use strowger_core::ids::{AccountId, CallId, LegId, TaskId, TrunkName};
 use strowger_core::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
 use strowger_core::outbound::compliance::read_compliance;
 use strowger_core::site::{
-    AccountSpec, BotStep, DiallingMode, FaxSpec, FlowSpec, FlowStep, IvrTarget, Site, StreamSpec,
-    WeightedEntry,
+    AccountSpec, BotStep, CampaignSpec, DiallingMode, FaxSpec, FlowSpec, FlowStep, IvrTarget, Site,
+    StreamSpec, WeightedEntry,
 };
 use strowger_core::state::command::{Action, Command, Observation, Reply, TaskChange};
 use strowger_core::time::TimeMs;
@@ -21,6 +23,11 @@ use strowger_core::trunk::UNREACHABLE;
 use crate::callback;
 use crate::harness::{World, tenant};
 use crate::tasks::{add, change, check_counts, task, world_with};
+
+const NO_ROUTE: Cause = Cause {
+    status: 404,
+    q850: 3,
+};
 
 const MODES: [DiallingMode; 4] = [
     DiallingMode::Preview,
@@ -40,6 +47,14 @@ struct Dialer {
 
 impl Dialer {
     fn new(mode: DiallingMode, leads: u32, adjust: impl FnOnce(&mut Site)) -> Self {
+        Self::with_campaign(mode, leads, |site, _| adjust(site))
+    }
+
+    fn with_campaign(
+        mode: DiallingMode,
+        leads: u32,
+        adjust: impl FnOnce(&mut Site, &mut CampaignSpec),
+    ) -> Self {
         let mut world = world_with(|site, spec| {
             let bot = BotStep {
                 bot: "ada".into(),
@@ -58,7 +73,7 @@ impl Dialer {
                 (spec.content.lines, spec.content.per_minute) = (2, 1_200);
                 spec.content.creative.flow = Some("talk".into());
             }
-            adjust(site);
+            adjust(site, spec);
         });
         let tasks = (0..leads)
             .map(|n| add(&mut world, &format!("+86106234{n:04}")))
@@ -138,10 +153,17 @@ impl Dialer {
     fn talk(&mut self, status: BotStatus) -> CallId {
         let (call, leg, _) = ringing(&self.world).remove(0);
         self.world.answers(call, leg);
+        self.report(call, status);
+        call
+    }
+
+    fn report(&mut self, call: CallId, status: BotStatus) {
+        let leg = self.world.row(call).legs[0].id;
         let (prompt, report) = (
             self.world.row(call).prompts,
             BotReport {
                 status,
+                error: "insufficient_quota".to_owned(),
                 ..BotReport::default()
             },
         );
@@ -154,7 +176,6 @@ impl Dialer {
             }],
         );
         self.world.run();
-        call
     }
 }
 
@@ -191,7 +212,10 @@ fn customer() -> Caller {
 #[test]
 fn an_outage_spends_no_attempt_in_any_mode() {
     let causes = [503, 407, 402, 403, 500, 480].map(Cause::from_status);
-    for cause in causes.into_iter().chain([Cause::SILENCE, UNREACHABLE]) {
+    for cause in causes
+        .into_iter()
+        .chain([Cause::SILENCE, UNREACHABLE, NO_ROUTE])
+    {
         for mode in MODES {
             let (mut dialer, case) = (Dialer::new(mode, 6, |_| {}), format!("{mode:?} {cause:?}"));
             dialer.run(12, |_, _| cause);
@@ -361,7 +385,7 @@ fn a_failed_bot_stops_its_campaign_until_a_probe_succeeds() {
     dialer.round();
     let call = dialer.talk(BotStatus::Failed(BotFailure::Unreachable));
     assert_eq!(dialer.world.cdr(call).disposition, Disposition::Failed);
-    dialer.run(10, |_, _| panic!("dialled without a bot"));
+    dialer.run(60, |_, _| panic!("dialled without a bot"));
     assert!(dialer.spent() == 0 && dialer.blocked_by().contains("bot ada"));
     assert!(!task(&dialer.world, dialer.tasks[0]).is_reached);
     dialer

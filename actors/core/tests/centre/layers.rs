@@ -61,6 +61,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "acd/rules/tiers",
             "breaker/rules/bots",
             "breaker/rules/pacing",
+            "breaker/rules/runs",
             "breaker/rules/transitions",
             "breaker/rules/trunks",
             "call/rules/connected_party",

@@ -11,6 +11,7 @@ use strowger_core::ids::LegId;
 use strowger_core::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
 use strowger_core::ivr::speech::DtmfDigit;
 use strowger_media::stream::{Duplex, Input, Output, PlayoutQueue};
+use strowger_platform::failure::redact;
 use tokio::sync::mpsc;
 
 use super::connection::{Connection, Failure};
@@ -33,8 +34,8 @@ pub(crate) fn start(shared: &Arc<Shared>, leg: LegId, prompt: u32) {
             return;
         }
         let failed = BotReport {
-            data: Variables::new(),
             status: BotStatus::Failed(BotFailure::Unreachable),
+            ..BotReport::default()
         };
         report_event(&own, leg, LegEvent::Bot(prompt, failed));
     });
@@ -96,6 +97,8 @@ struct Session {
     /// The bot has sent audio or data, perhaps to an earlier owner.
     is_active: bool,
     has_warned: bool,
+    /// Why the session failed.
+    error: String,
     /// The result that takes effect after the queued audio.
     result: Option<BotStatus>,
     is_drained: bool,
@@ -152,6 +155,7 @@ impl Session {
             data: Variables::new(),
             is_active,
             has_warned: false,
+            error: String::new(),
             result: None,
             is_drained: false,
             started: now,
@@ -179,6 +183,9 @@ impl Session {
             // These two may be the caller's doing.
             if !matches!(kind, BotFailure::Idle | BotFailure::MaxDuration) {
                 self.stream.raise_alarm(&reason);
+            }
+            if self.stream.shared.state.read().has_level(3) {
+                self.error = redact(&reason);
             }
             return self.report(BotStatus::Failed(kind));
         }
@@ -345,10 +352,18 @@ impl Session {
     fn report(&mut self, status: BotStatus) {
         if !self.has_left() {
             let data = std::mem::take(&mut self.data);
+            let error = std::mem::take(&mut self.error);
             report_event(
                 &self.stream.shared,
                 self.leg,
-                LegEvent::Bot(self.prompt, BotReport { data, status }),
+                LegEvent::Bot(
+                    self.prompt,
+                    BotReport {
+                        data,
+                        status,
+                        error,
+                    },
+                ),
             );
         }
     }

@@ -10,9 +10,9 @@ use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::{Error, Message};
 
-use super::Stream;
 use super::dial::{Socket, dial};
 use super::protocol::Writer;
+use super::{Stream, with_quote};
 use crate::limits;
 
 /// The kind of failure, and the reason for the alarm.
@@ -86,7 +86,10 @@ impl Connection {
                 Ok(Message::Ping(_) | Message::Pong(_)) => continue,
                 Ok(Message::Close(Some(frame))) if frame.code != CloseCode::Normal => Err((
                     BotFailure::Disconnected,
-                    format!("closed with code {}", frame.code),
+                    with_quote(
+                        format!("closed with code {}", frame.code),
+                        frame.reason.as_str(),
+                    ),
                 )),
                 Ok(Message::Close(_)) => Ok(None),
                 Ok(message) => Ok(Some(message.into_data())),

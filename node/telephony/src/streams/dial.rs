@@ -18,7 +18,7 @@ use tokio_tungstenite::tungstenite::http::{HeaderName, Response};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::{WebSocketStream, client_async_with_config, tungstenite};
 
-use super::{Stream, protocol};
+use super::{Stream, protocol, with_quote};
 
 /// The read buffer, and the longest response of a proxy.
 const BUFFER_BYTES: usize = 8_192;
@@ -49,13 +49,19 @@ pub(super) async fn dial(stream: &Stream) -> Result<Socket, String> {
     });
     let joined = timeout_at(deadline, dialling).await.map_err(|_| LATE)?;
     let (head, socket) = joined.map_err(|why| why.to_string())??.into_parts();
-    socket.ok_or_else(|| format!("HTTP {}", head.status))
+    socket.map_err(|body| {
+        with_quote(
+            format!("HTTP {}", head.status),
+            &String::from_utf8_lossy(&body),
+        )
+    })
 }
 
+/// The response carries the socket, or the body of a refusal.
 async fn handshake(
     spec: &StreamSpec,
     header: Option<(&str, &str)>,
-) -> Result<Response<Option<Socket>>, Error> {
+) -> Result<Response<Result<Socket, Vec<u8>>>, Error> {
     let mut request = spec.url.as_str().into_client_request()?;
     let agent = format!("Strowger/{}", strowger_platform::VERSION);
     for (name, value) in header.into_iter().chain([("User-Agent", agent.as_str())]) {
@@ -90,8 +96,10 @@ async fn handshake(
         .max_frame_size(Some(protocol::MESSAGE_BYTES))
         .max_message_size(Some(protocol::MESSAGE_BYTES));
     match client_async_with_config(request, transport, Some(config)).await {
-        Ok((socket, response)) => Ok(response.map(|_| Some(socket))),
-        Err(tungstenite::Error::Http(response)) => Ok((*response).map(|_| None)),
+        Ok((socket, response)) => Ok(response.map(|_| Ok(socket))),
+        Err(tungstenite::Error::Http(response)) => {
+            Ok((*response).map(|body| Err(body.unwrap_or_default())))
+        }
         Err(why) => Err(why.into()),
     }
 }

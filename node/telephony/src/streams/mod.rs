@@ -18,6 +18,7 @@ use strowger_core::call::CallRow;
 use strowger_core::call::data::Variables;
 use strowger_core::ids::{CallId, TenantId};
 use strowger_core::site::StreamSpec;
+use strowger_platform::failure::redact;
 use strowger_platform::fault::code;
 use strowger_platform::runtime::SideRuntime;
 use tokio::sync::Notify;
@@ -102,6 +103,15 @@ impl Stream {
 
     fn clear_alarm(&self) {
         clear_alarm(&self.shared, &self.integration);
+    }
+}
+
+/// Appends the server's own text to an error, masked and on one line.
+fn with_quote(error: String, text: &str) -> String {
+    let text = redact(&text.replace(char::is_control, " "));
+    match text.trim() {
+        "" => error,
+        quote => format!("{error}: {quote:.150}"),
     }
 }
 

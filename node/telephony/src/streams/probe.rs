@@ -8,7 +8,7 @@ use strowger_actors::wake::WakeHub;
 use strowger_core::breaker::CallProvider;
 use strowger_core::ids::CallId;
 use strowger_core::ivr::flow::bot::BotFailure;
-use strowger_core::limits::PROBE_BACKOFF;
+use strowger_core::limits::{PROBE_BACKOFF, TRIAL_BACKOFF};
 use strowger_core::state::TenantKey;
 use strowger_core::state::command::Command;
 use tokio::sync::watch;
@@ -30,22 +30,24 @@ const COMMIT: Duration = Duration::from_secs(5);
 /// Runs a prober for each open breaker, and clears this node's alarm when it closes.
 pub(crate) async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let (mut changes, mut tasks) = (wakes.cluster(), JoinSet::new());
-    let mut probers = BTreeMap::<TenantKey<String>, AbortHandle>::new();
+    let mut probers = BTreeMap::<TenantKey<String>, (u32, AbortHandle)>::new();
     loop {
         let open = open_bots(&shared);
-        probers.retain(|bot, prober| {
-            if !open.contains(bot) {
-                prober.abort();
+        probers.retain(|bot, (trials, prober)| {
+            if !open.contains_key(bot) {
                 clear_alarm(&shared, &format!("bot:{}", bot.1));
             }
-            open.contains(bot) && !prober.is_finished()
+            // A failed trial call restarts the prober with a longer delay.
+            let is_current = open.get(bot) == Some(&*trials);
+            if !is_current {
+                prober.abort();
+            }
+            is_current && !prober.is_finished()
         });
-        for bot in open {
+        for (bot, trials) in open {
             probers.entry(bot.clone()).or_insert_with(|| {
-                tasks.spawn_on(
-                    keep_probing(Arc::clone(&shared), bot, wakes.site()),
-                    runtime(&shared),
-                )
+                let prober = keep_probing(Arc::clone(&shared), bot, trials, wakes.site());
+                (trials, tasks.spawn_on(prober, runtime(&shared)))
             });
         }
         tokio::select! {
@@ -56,20 +58,33 @@ pub(crate) async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     }
 }
 
-fn open_bots(shared: &Shared) -> Vec<TenantKey<String>> {
+/// The bots whose breakers are open or half-open, with their failed trial calls.
+fn open_bots(shared: &Shared) -> BTreeMap<TenantKey<String>, u32> {
     let state = shared.state.read();
-    let open = state.breakers.values().filter(|row| row.open.is_some());
-    open.filter_map(|row| match &row.provider {
-        CallProvider::Bot(name) => Some((row.tenant.clone(), name.clone())),
+    let rows = state.breakers.values();
+    rows.filter_map(|row| match &row.provider {
+        CallProvider::Bot(name) => Some((
+            (row.tenant.clone(), name.clone()),
+            row.open.as_ref()?.probes,
+        )),
         CallProvider::Trunk(_) => None,
     })
     .collect()
 }
 
-async fn keep_probing(shared: Arc<Shared>, bot: TenantKey<String>, mut site: watch::Receiver<u64>) {
+async fn keep_probing(
+    shared: Arc<Shared>,
+    bot: TenantKey<String>,
+    trials: u32,
+    mut site: watch::Receiver<u64>,
+) {
     site.mark_unchanged();
     for probes in 0..u32::MAX {
-        if let Ok(Err(_)) = timeout(PROBE_BACKOFF.delay(probes), site.changed()).await {
+        let delay = match probes {
+            0 => TRIAL_BACKOFF.delay(trials),
+            _ => PROBE_BACKOFF.delay(probes),
+        };
+        if let Ok(Err(_)) = timeout(delay, site.changed()).await {
             return;
         }
         let planned = plan(&shared, &bot).filter(|_| shared.cluster.is_caught_up_leader());
@@ -95,7 +110,8 @@ fn plan(shared: &Arc<Shared>, (tenant, name): &TenantKey<String>) -> Option<(Str
     let breaker = state
         .breakers
         .get(&(tenant.clone(), CallProvider::Bot(name.clone())))?;
-    let needs_audio = breaker.open.as_ref()?.needs_audio && spec.first_audio_ms > 0;
+    let open = breaker.open.as_ref().filter(|open| !open.is_half_open)?;
+    let needs_audio = open.needs_audio && spec.first_audio_ms > 0;
     let own = [("probe", "true"), ("from_number", ""), ("to_number", "")];
     let mut parameters = spec.parameters.clone();
     parameters.extend(own.map(|(name, value)| (name.to_owned(), value.to_owned())));

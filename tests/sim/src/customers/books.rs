@@ -187,6 +187,11 @@ impl Books {
                 self.tries.remove(&task.id);
             }
         }
+        // A run of identical results refunds calls of any status.
+        let outage = state.trunk_outage(&(tenant(), "out".into()));
+        if outage.is_some_and(|open| open.run_status.is_some()) {
+            self.tries.clear();
+        }
         for row in state.campaigns.values() {
             let (abandoned, answered) = (row.dialer.abandoned, row.dialer.answered);
             if abandoned * 100 > answered * u64::from(site::ABANDON_PERCENT) {

@@ -59,7 +59,7 @@ pub fn settled(cell: &Provider, snapshot: &Snapshot) -> Check {
         items.keys()
     );
     let alarms = snapshot.alarms(cell.kind);
-    // A bot that fails in mid-session opens no breaker, so only a later session clears its alarm.
+    // A single failure in mid-session opens no breaker, so only a later session clears its alarm.
     let may_linger = cell.kind.protocol == Protocol::Bot
         && matches!(cell.fault, Fault::Stall | Fault::LostReply);
     ensure!(
@@ -77,11 +77,14 @@ fn outcome(cell: &Provider, name: &str, Item { state, row, .. }: &Item) -> Check
         "{name} is {state:?}, not {allowed:?}: {row}"
     );
     let deliveries = cell.deliveries(name);
+    let is_cut_short = cell.kind.protocol == Protocol::Bot
+        && matches!(cell.fault, Fault::Stall | Fault::LostReply);
     ensure!(
-        matches!(
-            (state, deliveries),
-            (Done | Unknown, 1) | (Failed | Unknown, 0)
-        ),
+        is_cut_short && deliveries == 1
+            || matches!(
+                (state, deliveries),
+                (Done | Unknown, 1) | (Failed | Unknown, 0)
+            ),
         "{name} is {state:?} after {deliveries} deliveries: {row}"
     );
     Ok(())
@@ -97,9 +100,11 @@ fn allowed_states(cell: &Provider, item: &str) -> &'static [State] {
         _ if cell.victim().as_deref() != Some(item) => &[Done],
         (Fault::BadItem, _) if !cell.has_recovered() => &[Failed],
         (Fault::LostReply, Smtp | Smpp | Twilio) | (Fault::EmptySuccess, Twilio) => &[Unknown],
+        // A session that breaks off early has not reached its callee.
+        (Fault::LostReply, Bot) => &[Failed],
         (Fault::Stall, Smtp | Smpp | Twilio) => &[Done, Unknown],
         // The callee's phone rang, so the call may cost its attempt.
-        (Fault::EmptySuccess, Sip) => &[Done, Failed],
+        (Fault::EmptySuccess, Sip) | (Fault::Stall, Bot) => &[Done, Failed],
         _ => &[Done],
     }
 }

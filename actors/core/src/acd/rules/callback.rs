@@ -281,7 +281,7 @@ impl State {
         let spec = self.queue_spec(&(row.tenant.clone(), row.queue.clone()));
         let fallback = row.from_outage.then(outage::default_callback);
         let rule = spec.and_then(|spec| spec.treatment.callback.as_ref().or(fallback.as_ref()));
-        if let Some(refund) = refund.filter(|_| rule.is_some()) {
+        if let Some((refund, pause_ms)) = refund.zip(rule.map(|rule| rule.pause_ms)) {
             if let Some(kept) = self.callbacks.get_mut(&row.id) {
                 (kept.attempts, kept.refunds) = (row.attempts.saturating_sub(1), refund.refunds);
             }
@@ -290,7 +290,10 @@ impl State {
                 ("reason", refund.reason.into()),
             ];
             self.event("callback.refunded", row.id, fields);
-            return self.rest_callback(row.id, self.meta.now.plus(refund.delay_ms));
+            return self.rest_callback(
+                row.id,
+                self.meta.now.plus(refund.delay_ms.unwrap_or(pause_ms)),
+            );
         }
         // If the customer has left another message meanwhile, the attempts begin anew for that.
         let has_message = self.unheard_voicemail(&row).is_some();

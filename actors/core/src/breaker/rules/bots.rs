@@ -1,23 +1,39 @@
-//! Feeds a bot's breaker. Only bots that a campaign uses have one, and a probe session closes it.
+//! Feeds a bot's breaker. Only bots that a campaign uses have one.
+//!
+//! A probe has no callee, and may pass where real sessions fail. It only half-opens the breaker for a trial call.
 
+use super::transitions::BreakerKey;
 use crate::breaker::dial::{DialHold, HoldCause};
-use crate::breaker::{CallProvider, FailedItem};
+use crate::breaker::{BreakerRow, CallProvider, FailedItem};
 use crate::call::CallRow;
 use crate::ids::{CallId, TenantId};
 use crate::ivr::flow::bot::{BotFailure, BotStatus};
 use crate::limits;
 use crate::site::{ContentSpec, Site};
-use crate::state::State;
 use crate::state::command::Reply;
+use crate::state::{Deadline, State};
+
+/// How a session failed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SessionFault {
+    /// An error before any response, which can only be the bot's.
+    Refused,
+    /// No response in time. The bot may have waited for the callee to speak.
+    Silent,
+    /// The call ended before any response.
+    Hangup,
+    /// An error soon after the first response.
+    Aborted,
+}
 
 impl State {
-    /// The outage of a bot that a campaign's flows lead to.
+    /// The outage of a bot that a campaign's flows lead to, unless a trial call is due.
     pub(crate) fn bot_hold(&self, site: &Site, content: &ContentSpec) -> Option<DialHold> {
         self.breakers.values().find_map(|row| {
-            let (CallProvider::Bot(name), Some(open)) = (&row.provider, &row.open) else {
-                return None;
-            };
-            (row.tenant == site.tenant && site.leads_to_bot(content, name)).then(|| DialHold {
+            let open = row.open.as_ref()?;
+            let is_held =
+                guards(row, site, content) && (!open.is_half_open || self.has_trial_call(row));
+            is_held.then(|| DialHold {
                 provider: row.provider.clone(),
                 cause: HoldCause::Open(open.reason.clone()),
                 until: self.meta.now.plus(limits::DIAL_RECHECK_MS),
@@ -25,93 +41,202 @@ impl State {
         })
     }
 
+    /// True while a call that began after the last failed one may still test the bot.
+    fn has_trial_call(&self, row: &BreakerRow) -> bool {
+        self.calls.values().any(|call| {
+            row.outage_leg
+                .is_none_or(|leg| call.id.index() > leg.index())
+                && call.answered_at.is_none()
+                && self.may_meet_bot(call, row)
+        })
+    }
+
+    fn may_meet_bot(&self, call: &CallRow, row: &BreakerRow) -> bool {
+        let task = call.task.as_ref().filter(|_| !call.is_over());
+        task.zip(self.site(&call.tenant))
+            .is_some_and(|(task, site)| {
+                site.campaign(&task.campaign)
+                    .is_some_and(|spec| guards(row, site, &spec.content))
+            })
+    }
+
     /// A probe has found a bot working.
     pub(crate) fn bot_recovered(&mut self, tenant: TenantId, bot: String) -> Reply {
-        self.close_breaker(&(tenant, CallProvider::Bot(bot)));
+        let key = (tenant, CallProvider::Bot(bot));
+        if let Some(open) = self
+            .breakers
+            .get_mut(&key)
+            .and_then(|row| row.open.as_mut())
+        {
+            open.is_half_open = true;
+        }
         Reply::Done
     }
 
-    /// Judges the first news of a call's bot session. `Connecting` stands for a call that ends without any.
-    pub(crate) fn judge_bot_session(&mut self, id: CallId, status: &BotStatus) -> Option<()> {
+    /// Counts a session that has lasted long enough as a success.
+    pub(crate) fn confirm_bot_session(&mut self, id: CallId) -> Option<()> {
+        let since = self.auto_dial_of(id)?.bot_active_at?;
+        (self.meta.now.since(since) >= limits::BOT_PROOF_MS).then_some(())?;
+        self.judge_bot_session(id, &BotStatus::Completed, "")
+    }
+
+    /// Judges the next status of a call's bot session. `Connecting` stands for the end of the call.
+    pub(crate) fn judge_bot_session(
+        &mut self,
+        id: CallId,
+        status: &BotStatus,
+        error: &str,
+    ) -> Option<()> {
+        use BotFailure::{Disconnected, Idle, InvalidMessage, MaxDuration, Timeout, Unreachable};
         let call = self.calls.get(&id).filter(|_| self.has_level(3))?;
-        let bot = call
-            .bot_session()
-            .filter(|session| session.status == BotStatus::Connecting)?
-            .bot
-            .clone();
+        let session = call.bot_session().filter(|session| {
+            matches!(session.status, BotStatus::Connecting | BotStatus::Active)
+        })?;
         self.site(&call.tenant)
-            .filter(|site| site.is_campaign_bot(&bot))?;
-        let (key, leg) = (
-            (call.tenant.clone(), CallProvider::Bot(bot)),
-            call.caller()?.id,
+            .filter(|site| site.is_campaign_bot(&session.bot))?;
+        let key = (call.tenant.clone(), CallProvider::Bot(session.bot.clone()));
+        let (dialled, now) = (
+            call.caller().map(|leg| (leg.id, leg.started_at))?,
+            self.meta.now,
         );
+        let fault = match (status, session.status == BotStatus::Active) {
+            (BotStatus::Active, true) => return None,
+            (BotStatus::Active, false) => {
+                if self
+                    .breakers
+                    .get(&key)
+                    .is_some_and(BreakerRow::is_cleared_by_progress)
+                {
+                    self.accept_leg(&key, dialled);
+                }
+                let dial = self
+                    .auto_dial_mut(id)
+                    .filter(|dial| dial.bot_served != Some(true))?;
+                (dial.bot_served, dial.bot_active_at, dial.refund) = (Some(true), Some(now), None);
+                self.set_deadline(now.plus(limits::BOT_PROOF_MS), Deadline::Call(id));
+                return Some(());
+            }
+            (BotStatus::Connecting, false) => SessionFault::Hangup,
+            (BotStatus::Failed(Timeout | Idle | MaxDuration), false) => SessionFault::Silent,
+            (BotStatus::Failed(Unreachable | Disconnected | InvalidMessage), false) => {
+                SessionFault::Refused
+            }
+            (BotStatus::Failed(Unreachable | Disconnected | InvalidMessage | Timeout), true) => {
+                let dial = self.auto_dial_mut(id)?;
+                dial.bot_active_at.take()?;
+                dial.bot_served = None;
+                SessionFault::Aborted
+            }
+            (
+                BotStatus::Connecting
+                | BotStatus::Completed
+                | BotStatus::Handover(_)
+                | BotStatus::Failed(_),
+                _,
+            ) => {
+                self.accept_leg(&key, dialled);
+                let dial = self.auto_dial_mut(id)?;
+                (dial.bot_served, dial.bot_active_at, dial.refund) = (Some(true), None, None);
+                return Some(());
+            }
+        };
+        let mut reason = match fault {
+            SessionFault::Silent | SessionFault::Hangup => "it sent no audio".to_owned(),
+            SessionFault::Refused | SessionFault::Aborted if error.is_empty() => {
+                format!("it {status}")
+            }
+            SessionFault::Refused | SessionFault::Aborted => error.to_owned(),
+        };
+        reason.truncate(reason.floor_char_boundary(limits::CARRIER_TEXT_BYTES));
+        self.fail_bot_session(&key, id, fault, &reason)
+    }
+
+    fn fail_bot_session(
+        &mut self,
+        key: &BreakerKey,
+        id: CallId,
+        fault: SessionFault,
+        reason: &str,
+    ) -> Option<()> {
+        let call = self.calls.get(&id)?;
         let task = call
             .task
             .as_ref()
             .filter(|_| call.is_unattended() && call.answered_at.is_none());
-        let task = task.map(|task| task.id);
-        let is_hangup = *status == BotStatus::Connecting;
-        // Silence may be the callee's doing, if the bot waits to be spoken to.
-        let is_silent = match status {
-            BotStatus::Connecting => task.map(|_| true)?,
-            BotStatus::Failed(BotFailure::Timeout | BotFailure::Idle | BotFailure::MaxDuration) => {
-                true
-            }
-            BotStatus::Failed(
-                BotFailure::Unreachable | BotFailure::Disconnected | BotFailure::InvalidMessage,
-            ) => false,
-            BotStatus::Active
-            | BotStatus::Completed
-            | BotStatus::Handover(_)
-            | BotStatus::Failed(BotFailure::InvalidHandover) => {
-                self.close_breaker(&key);
-                let dial = self.auto_dial_mut(id)?;
-                (dial.bot_responded, dial.refund) = (Some(true), None);
-                return Some(());
-            }
-        };
-        let reason = if is_silent {
-            "it sent no audio".to_owned()
-        } else {
-            format!("it {status}")
-        };
-        let row = self.breaker_mut(&key);
+        let (task, leg) = (task.map(|task| task.id), call.caller()?.id);
+        if fault == SessionFault::Hangup && task.is_none() {
+            return None;
+        }
+        let is_charged = matches!(fault, SessionFault::Hangup | SessionFault::Aborted);
+        let row = self.breaker_mut(key);
         row.add_failure(FailedItem {
             item: id.0,
             leg,
             certain: 0,
             is_suspect: false,
-            charged: task.filter(|_| is_hangup).map(|task| (task, id)),
+            is_late: fault == SessionFault::Aborted,
+            charged: task.filter(|_| is_charged).map(|task| (task, id)),
         });
-        let is_open = row.open.is_some() || !is_silent || row.tripping_legs().is_some();
+        let is_open =
+            row.open.is_some() || fault == SessionFault::Refused || self.has_bot_streak(key, id);
         if is_open {
-            self.open_breaker(&key, &reason).needs_audio |= is_silent;
+            let open = self.open_breaker(key, reason);
+            open.needs_audio |= matches!(fault, SessionFault::Silent | SessionFault::Hangup);
+            if std::mem::take(&mut open.is_half_open) {
+                open.probes = open.probes.saturating_add(1);
+            }
         }
         let dial = self
             .auto_dial_mut(id)
-            .filter(|dial| task.is_some() && dial.bot_responded != Some(true))?;
-        dial.bot_responded = Some(false);
-        if is_open || !is_hangup {
-            dial.refund = dial.rung_refund(format!("{}: {reason}", key.1), limits::DIAL_RECHECK_MS);
+            .filter(|dial| task.is_some() && dial.bot_served != Some(true))?;
+        dial.bot_served = Some(false);
+        if is_open || !is_charged {
+            dial.refund = dial.refunds.rung_refund(format!("{}: {reason}", key.1));
         }
         Some(())
     }
 
+    /// True if enough sessions have failed, and no working one lies between them.
+    fn has_bot_streak(&self, key: &BreakerKey, failed: CallId) -> bool {
+        let legs = self.breakers.get(key).and_then(BreakerRow::tripping_legs);
+        let (Some((first, last)), CallProvider::Bot(bot)) = (legs, &key.1) else {
+            return false;
+        };
+        !self.calls.values().any(|call| {
+            call.id != failed
+                && call
+                    .caller()
+                    .is_some_and(|leg| (first..last).contains(&leg.id))
+                && call.bot_session().is_some_and(|session| {
+                    session.bot == *bot && session.status == BotStatus::Active
+                })
+        })
+    }
+
     /// Refunds the ringing calls that would meet a failed bot, and returns them for cancellation.
     pub(crate) fn refund_calls_to_failed_bots(&mut self) -> Vec<CallId> {
-        let hold = |call: &CallRow| {
-            call.auto_dialling().filter(|_| !call.is_over())?;
-            let site = self.site(&call.tenant)?;
-            let content = &site.campaign(&call.task.as_ref()?.campaign)?.content;
-            Some((call.id, self.bot_hold(site, content)?))
+        let failed_bot = |call: &CallRow| {
+            call.auto_dialling()?;
+            let row = self.breakers.values().find(|row| {
+                row.open.as_ref().is_some_and(|open| !open.is_half_open)
+                    && self.may_meet_bot(call, row)
+            })?;
+            Some((call.id, row.provider.clone()))
         };
-        let held: Vec<_> = self.calls.values().filter_map(hold).collect();
-        for (id, hold) in &held {
+        let held: Vec<_> = self.calls.values().filter_map(failed_bot).collect();
+        for (id, bot) in &held {
             if let Some(dial) = self.auto_dial_mut(*id) {
-                dial.refund =
-                    dial.rung_refund(format!("cancelled because {} failed", hold.provider), 0);
+                dial.refund = dial
+                    .refunds
+                    .rung_refund(format!("cancelled because {bot} failed"));
             }
         }
         held.into_iter().map(|(id, _)| id).collect()
     }
+}
+
+/// True for the breaker of a bot that a campaign's flows lead to.
+fn guards(row: &BreakerRow, site: &Site, content: &ContentSpec) -> bool {
+    row.tenant == site.tenant
+        && matches!(&row.provider, CallProvider::Bot(name) if site.leads_to_bot(content, name))
 }

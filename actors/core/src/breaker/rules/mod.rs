@@ -4,5 +4,6 @@ pub(crate) mod admission;
 mod bots;
 mod callbacks;
 mod pacing;
+mod runs;
 mod transitions;
 mod trunks;

@@ -144,7 +144,7 @@ impl State {
         let dial = self.auto_dial_mut(id)?;
         dial.refund = Some(Refund {
             refunds: dial.refunds,
-            delay_ms: limits::REFUND_BACKOFF.delay_ms(0),
+            delay_ms: Some(limits::REFUND_BACKOFF.delay_ms(0)),
             reason: "no trunk was available".to_owned(),
             has_rung: false,
         });

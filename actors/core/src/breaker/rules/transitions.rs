@@ -2,16 +2,24 @@
 
 use crate::breaker::dial::{AutoDial, Refund};
 use crate::breaker::{BreakerRow, CallProvider, OpenBreaker};
-use crate::call::Disposition;
-use crate::ids::{CallId, TrunkName};
+use crate::call::{CallRow, Disposition, LegRole, LegRow};
+use crate::ids::{CallId, LegId, TrunkName};
 use crate::limits;
 use crate::site::Site;
 use crate::state::{State, TenantKey, Wake};
+use crate::time::TimeMs;
 
 pub(super) type BreakerKey = TenantKey<CallProvider>;
 
 pub(super) fn trunk_key((tenant, name): &TenantKey<TrunkName>) -> BreakerKey {
     (tenant.clone(), CallProvider::Trunk(name.clone()))
+}
+
+pub(super) fn breaker_of(call: &CallRow, leg: &LegRow) -> Option<BreakerKey> {
+    let LegRole::Trunk(name, _) = &leg.role else {
+        return None;
+    };
+    Some(trunk_key(&(call.tenant.clone(), name.clone())))
 }
 
 impl State {
@@ -57,9 +65,36 @@ impl State {
             probe_at: now.plus(limits::PROBE_BACKOFF.delay_ms(0)),
             probes: 0,
             needs_audio: false,
+            is_half_open: false,
+            run_status: None,
         });
         reason.clone_into(&mut open.reason);
         open
+    }
+
+    /// The live legs of automatic calls on a trunk.
+    pub(super) fn automatic_legs<'a>(
+        &'a self,
+        key: &'a BreakerKey,
+    ) -> impl Iterator<Item = LegId> + 'a {
+        self.calls.values().filter_map(move |call| {
+            let leg = call.leg(call.auto_dial.as_ref()?.progress.leg)?;
+            (leg.is_live() && breaker_of(call, leg)? == *key).then_some(leg.id)
+        })
+    }
+
+    /// Forgets the failures that were dialled before a successful leg, and closes the breaker if none remain.
+    pub(super) fn accept_leg(&mut self, key: &BreakerKey, accepted: (LegId, TimeMs)) -> Option<()> {
+        self.breakers
+            .get(key)
+            .filter(|row| row.accepted < Some(accepted))?;
+        let row = self.breaker_mut(key);
+        row.accepted = Some(accepted);
+        row.streak.retain(|failed| failed.leg > accepted.0);
+        if row.streak.is_empty() {
+            self.close_breaker(key);
+        }
+        Some(())
     }
 
     pub(super) fn close_breaker(&mut self, key: &BreakerKey) {
@@ -70,6 +105,7 @@ impl State {
         row.streak.clear();
         if row.open.take().is_some() {
             row.closed_at = Some(now);
+            row.results.clear();
             self.wake_breaker(key);
             for row in self.campaigns.iter_mut_if(|row| row.hold.is_some()) {
                 row.hold = None;

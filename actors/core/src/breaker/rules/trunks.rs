@@ -3,11 +3,12 @@
 //! A response alone cannot tell an outage from a bad number. An item is therefore blamed by comparison: it fails,
 //! the trunk accepts another call, and it fails again while nothing else does.
 
-use super::transitions::{BreakerKey, trunk_key};
-use crate::breaker::classify::{SipScope, classify};
+use super::runs::NO_ANSWER;
+use super::transitions::{BreakerKey, breaker_of};
+use crate::breaker::classify::{SetupPhase, SipScope, classify};
 use crate::breaker::dial::{AutoDial, CarrierResponse, DialProgress, Refund, Refunds};
 use crate::breaker::{CallProvider, FailedItem};
-use crate::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow};
+use crate::call::{Cause, DesiredLegState, LegRow};
 use crate::ids::{CallId, LegId, TaskId};
 use crate::limits;
 use crate::state::{Deadline, State};
@@ -22,8 +23,16 @@ struct Failure {
     leg: LegId,
     dialled_at: TimeMs,
     scope: SipScope,
+    status: u16,
     reason: String,
     retry_after_ms: u64,
+}
+
+/// What the end of an unanswered leg says.
+struct Diagnosis {
+    scope: SipScope,
+    status: u16,
+    reason: String,
 }
 
 /// What other calls say about a failed item.
@@ -58,7 +67,7 @@ impl State {
             dial.progress.response = Some((text, retry_after_s));
             return Some(());
         }
-        dial.progress.has_progress = true;
+        (dial.progress.has_progress, dial.may_have_rung) = (true, true);
         dial.refund.take_if(|refund| !refund.has_rung);
         if response == CarrierResponse::Ringing {
             let since = *dial.progress.ringing_at.get_or_insert(now);
@@ -69,7 +78,7 @@ impl State {
         Some(())
     }
 
-    /// Counts a leg that has kept ringing as accepted.
+    /// Counts a leg that has kept ringing as accepted, unless the failed calls rang too.
     pub(crate) fn confirm_ringing(&mut self, id: CallId) -> Option<()> {
         let call = self.calls.get(&id)?;
         let progress = &call.auto_dialling()?.progress;
@@ -77,6 +86,9 @@ impl State {
             .leg(progress.leg)
             .filter(|leg| leg.is_live() && has_rung(progress, self.meta.now))?;
         let (key, accepted) = (breaker_of(call, leg)?, (leg.id, leg.started_at));
+        self.breakers
+            .get(&key)
+            .filter(|row| row.is_cleared_by_progress())?;
         self.accept_leg(&key, accepted)
     }
 
@@ -90,21 +102,33 @@ impl State {
         let call = self.calls.get(&id)?;
         let row = call.leg(leg)?;
         let (key, dialled_at) = (breaker_of(call, row)?, row.started_at);
-        let Some(dial) = call.auto_dialling() else {
-            // A manual call can only close the breaker.
-            cause.is_none().then_some(())?;
-            return self.accept_leg(&key, (leg, dialled_at));
+        let Some(cause) = cause else {
+            let is_connected = call.auto_dialling().is_some() && !row.late;
+            self.record_trunk_answer(&key, (leg, dialled_at));
+            let dial = self.auto_dial_mut(id)?;
+            dial.may_have_rung = true;
+            if is_connected {
+                (dial.progress.is_answered, dial.progress.has_failed) = (true, false);
+                (dial.progress.status, dial.refund) = (None, None);
+            }
+            return Some(());
         };
+        // A manual call can only close the breaker.
+        let dial = call.auto_dialling()?;
         let progress = Some(&dial.progress).filter(|progress| progress.leg == leg);
         let progress = progress.cloned().unwrap_or_default();
-        let (scope, reason) = match cause {
-            Some(cause) => diagnose(row, &progress, cause, row.ended_at.unwrap_or(self.meta.now))?,
-            None => (SipScope::Callee, String::new()),
-        };
-        let is_connected = cause.is_none() && !row.late;
+        let ended_at = row.ended_at.unwrap_or(self.meta.now);
+        let Diagnosis {
+            scope,
+            status,
+            reason,
+        } = diagnose(row, &progress, cause, ended_at)?;
+        // Some gateways ring the phone without sending an 18x.
+        let may_have_rung = scope == SipScope::Callee
+            || scope == SipScope::Ambiguous
+                && ended_at.since(dialled_at) >= limits::INSTANT_REJECTION_MS;
         let refund = if scope == SipScope::Callee {
-            self.accept_leg(&key, (leg, dialled_at));
-            None
+            self.judge_callee_result(&key, id, (leg, dialled_at), (status, &reason))
         } else {
             let seconds = progress
                 .response
@@ -117,6 +141,7 @@ impl State {
                 leg,
                 dialled_at,
                 scope,
+                status,
                 reason,
                 retry_after_ms: (u64::from(seconds.unwrap_or(0)) * 1_000)
                     .min(limits::CARRIER_RETRY_AFTER_MAX_MS),
@@ -125,30 +150,24 @@ impl State {
         };
         let dial = self
             .auto_dial_mut(id)
-            .filter(|dial| is_connected || dial.progress.leg == leg)?;
-        (dial.progress.is_answered, dial.progress.has_failed) =
-            (is_connected, scope != SipScope::Callee);
+            .filter(|dial| dial.progress.leg == leg)?;
+        dial.may_have_rung |= may_have_rung;
+        dial.progress.status = Some(status);
+        dial.progress.has_failed = scope != SipScope::Callee || refund.is_some();
         // A call that was cancelled for its bot keeps that refund.
         dial.refund = dial.refund.take().filter(|kept| kept.has_rung).or(refund);
-        Some(())
-    }
-
-    fn accept_leg(&mut self, key: &BreakerKey, accepted: (LegId, TimeMs)) -> Option<()> {
-        self.breakers
-            .get(key)
-            .filter(|row| row.accepted < Some(accepted))?;
-        let row = self.breaker_mut(key);
-        row.accepted = Some(accepted);
-        row.streak.retain(|failed| failed.leg > accepted.0);
-        if row.streak.is_empty() {
-            self.close_breaker(key);
-        }
         Some(())
     }
 
     /// Returns the refund, or `None` if the item spends an attempt.
     fn assign_blame(&mut self, key: &BreakerKey, failure: &Failure) -> Option<Refund> {
         let Failure { dial, scope, .. } = failure;
+        if *scope == SipScope::Ambiguous
+            && dial.refunds.known_status == Some(failure.status)
+            && self.breaker_mut(key).open.is_none()
+        {
+            return None;
+        }
         let evidence = self
             .evidence_against(key, failure)
             .unwrap_or(Evidence::None);
@@ -156,7 +175,7 @@ impl State {
             (Evidence::None | Evidence::Inconclusive, _) | (Evidence::Weak, SipScope::Account) => {
                 None
             }
-            (_, SipScope::Ambiguous) => Some(1),
+            _ if *scope == SipScope::Ambiguous || dial.may_have_rung => Some(1),
             (Evidence::Weak, _) => Some(limits::STRIKES_AFTER_OUTAGE),
             (Evidence::Strong, _) => Some(limits::STRIKES),
         };
@@ -189,11 +208,11 @@ impl State {
             && (failure.task.is_some() || refunds.count > 1);
         (!is_charged).then(|| Refund {
             refunds,
-            delay_ms: if is_open {
+            delay_ms: Some(if is_open {
                 1
             } else {
                 limits::REFUND_BACKOFF.delay_ms(dial.refunds.count)
-            },
+            }),
             reason: format!("{}: {}", key.1, failure.reason),
             has_rung: false,
         })
@@ -238,6 +257,7 @@ impl State {
             leg: failure.leg,
             certain: usize::from(!is_ambiguous && !is_suspect),
             is_suspect,
+            is_late: failure.dial.progress.ringing_at.is_some(),
             charged: failure
                 .task
                 .filter(|_| is_ambiguous)
@@ -256,27 +276,10 @@ impl State {
         let open = self.open_breaker(key, &failure.reason);
         if was_open && failure.dial.probe.clone().map(CallProvider::Trunk).as_ref() == Some(&key.1)
         {
-            open.probes = open.probes.saturating_add(1);
-            let stretched = (now.since(open.since) / 10).min(limits::PROBE_DELAY_MAX_MS);
-            open.probe_at = now.plus(limits::PROBE_BACKOFF.delay_ms(open.probes).max(stretched));
+            open.back_off(now);
         }
         open.probe_at = open.probe_at.max(now.plus(failure.retry_after_ms));
     }
-
-    /// The live legs of automatic calls on a trunk.
-    fn automatic_legs<'a>(&'a self, key: &'a BreakerKey) -> impl Iterator<Item = LegId> + 'a {
-        self.calls.values().filter_map(move |call| {
-            let leg = call.leg(call.auto_dial.as_ref()?.progress.leg)?;
-            (leg.is_live() && breaker_of(call, leg)? == *key).then_some(leg.id)
-        })
-    }
-}
-
-fn breaker_of(call: &CallRow, leg: &LegRow) -> Option<BreakerKey> {
-    let LegRole::Trunk(name, _) = &leg.role else {
-        return None;
-    };
-    Some(trunk_key(&(call.tenant.clone(), name.clone())))
 }
 
 fn has_rung(progress: &DialProgress, now: TimeMs) -> bool {
@@ -285,35 +288,59 @@ fn has_rung(progress: &DialProgress, now: TimeMs) -> bool {
         .is_some_and(|at| now.since(at) >= limits::RINGING_PROOF_MS)
 }
 
-/// The scope and the text of a leg's failure; `None` if it says nothing about the trunk.
-fn diagnose(
-    leg: &LegRow,
-    progress: &DialProgress,
-    cause: Cause,
-    at: TimeMs,
-) -> Option<(SipScope, String)> {
+/// `None` if the leg's end says nothing about the trunk.
+fn diagnose(leg: &LegRow, progress: &DialProgress, cause: Cause, at: TimeMs) -> Option<Diagnosis> {
     let (age_ms, response) = (at.since(leg.started_at), progress.response.as_ref());
-    let is_cancelled = leg.want != DesiredLegState::Alert || cause.status == 487;
-    if has_rung(progress, at) || progress.has_progress && (is_cancelled || cause.status == 408) {
-        return Some((SipScope::Callee, String::new()));
+    let has_timed_out = age_ms >= limits::NO_PROGRESS_MS;
+    let timeout = |scope, reason: &str| Diagnosis {
+        scope,
+        status: NO_ANSWER,
+        reason: reason.to_owned(),
+    };
+    // A carrier may end its own announcement with 487.
+    let is_terminated = cause.status == 487 && (response.is_none() || has_timed_out);
+    if leg.want != DesiredLegState::Alert || is_terminated {
+        if progress.has_progress {
+            return has_timed_out.then(|| timeout(SipScope::Callee, "no answer"));
+        }
+        return (response.is_some() && has_timed_out)
+            .then(|| timeout(SipScope::Ambiguous, "no progress after 100 Trying"));
     }
-    if is_cancelled {
-        return (response.is_some() && age_ms >= limits::NO_PROGRESS_MS).then(|| {
-            (
-                SipScope::Ambiguous,
-                "no progress after 100 Trying".to_owned(),
-            )
-        });
-    }
+    let phase = if progress.has_progress {
+        SetupPhase::Alerting
+    } else if age_ms < limits::INSTANT_REJECTION_MS {
+        SetupPhase::Instant
+    } else {
+        SetupPhase::Delayed
+    };
+    let scope = match response {
+        // The cause is our own, and the carrier had taken the call.
+        None if has_rung(progress, at) || progress.has_progress && cause.status == 408 => {
+            SipScope::Callee
+        }
+        None if cause == UNREACHABLE => SipScope::Account,
+        Some(_) if progress.has_progress && cause == Cause::SILENCE => SipScope::Callee,
+        _ => classify(
+            cause,
+            phase,
+            response.is_some_and(|(_, seconds)| seconds.is_some()),
+        ),
+    };
     let reason = match (response, cause) {
         (Some((text, _)), _) => text.clone(),
-        (None, UNREACHABLE) => {
-            return Some((SipScope::Account, "DNS, TCP or TLS failure".to_owned()));
-        }
+        (None, UNREACHABLE) => "DNS, TCP or TLS failure".to_owned(),
         (None, Cause::SILENCE) => "no response".to_owned(),
         (None, _) => format!("SIP {}, Q.850 cause {}", cause.status, cause.q850),
     };
-    let is_instant = !progress.has_progress && age_ms < limits::INSTANT_REJECTION_MS;
-    let has_retry_after = response.is_some_and(|(_, seconds)| seconds.is_some());
-    Some((classify(cause, is_instant, has_retry_after), reason))
+    let is_unanswered = scope == SipScope::Callee && has_timed_out;
+    let status = if is_unanswered {
+        NO_ANSWER
+    } else {
+        cause.status
+    };
+    Some(Diagnosis {
+        scope,
+        status,
+        reason,
+    })
 }

@@ -486,6 +486,7 @@ impl State {
         self.transferors_due(id);
         self.monitors_due(id);
         self.confirm_ringing(id);
+        self.confirm_bot_session(id);
         self.dial_paced(id);
         let call = self.calls.get(&id);
         let now = call.map(|call| (call.stage.clone(), call.record_phase().copied()));

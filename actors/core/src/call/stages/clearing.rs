@@ -58,7 +58,7 @@ impl State {
     pub(crate) fn clear_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
         self.record_fax_end(id, ending);
         let now = self.meta.now;
-        self.judge_bot_session(id, &BotStatus::Connecting);
+        self.judge_bot_session(id, &BotStatus::Connecting, "");
         self.abandon_transfer(id);
         self.stop_mailbox_recording(id);
         let Some(call) = self.calls.get(&id) else {
@@ -74,7 +74,7 @@ impl State {
             {
                 (Disposition::Abandoned, ending.1)
             }
-            Disposition::Answered if call.is_silent_bot_call() => (Disposition::Failed, ending.1),
+            Disposition::Answered if call.is_failed_bot_call() => (Disposition::Failed, ending.1),
             _ => ending,
         };
         self.report_unanswered_call(id, ending);

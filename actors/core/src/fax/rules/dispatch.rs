@@ -335,7 +335,10 @@ impl State {
             count,
             strikes,
             rung,
+            ..
         } = refund.refunds;
+        let line = self.fax_line(&fax.0.tenant, fax.0.account.name());
+        let pause_ms = line.map_or(limits::LOST_REDIAL_MS, |line| line.retry_ms);
         let text = format!(
             "{} {count} {strikes} {rung}",
             first.map_or(0, |call| call.0)
@@ -348,7 +351,10 @@ impl State {
         self.set_fax_status(
             rows,
             fax,
-            (MessageStatus::Queued, Some(refund.delay_ms)),
+            (
+                MessageStatus::Queued,
+                Some(refund.delay_ms.unwrap_or(pause_ms)),
+            ),
             Some(refund.reason),
         );
     }
@@ -420,6 +426,7 @@ fn dial_target(message: &Message) -> DialTarget<'_> {
             count: next(),
             strikes: next(),
             rung: next(),
+            known_status: None,
         },
     }
 }

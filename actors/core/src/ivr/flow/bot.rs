@@ -24,6 +24,9 @@ pub struct BotReport {
     pub data: Variables,
     /// The status.
     pub status: BotStatus,
+    /// Why the session failed, without personal data; may be empty.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub error: String,
 }
 
 /// The progress or result of a session.
@@ -130,6 +133,7 @@ impl ScriptRun {
         let BotReport {
             mut data,
             mut status,
+            ..
         } = report;
         data.retain(|name, _| {
             site.bots

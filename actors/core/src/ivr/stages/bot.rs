@@ -49,10 +49,11 @@ impl State {
         let (bot, mut run) = (ivr.bot.clone()?, ivr.run.clone());
         let is_open = |hours: &HoursName| self.is_open(&call.tenant, hours);
         run.canaries = self.canary_choices(id);
+        let error = report.error.clone();
         let (status, next) = run.apply_bot_report(self.site(&call.tenant)?, &is_open, &bot, report);
         let outcome = status.as_str();
         if status != BotStatus::Connecting {
-            self.judge_bot_session(id, &status);
+            self.judge_bot_session(id, &status, &error);
         }
         if matches!(status, BotStatus::Failed(_)) {
             for ringing in self.refund_calls_to_failed_bots() {
@@ -104,6 +105,7 @@ impl State {
             return Some(Err(Rejection::NoBotDestination(to.to_owned())));
         };
         let status = BotStatus::Handover(IvrTarget::To(target.clone()).to_string());
+        self.judge_bot_session(id, &status, "");
         self.event(
             "call.bot_ended",
             id,

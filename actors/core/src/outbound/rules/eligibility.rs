@@ -140,6 +140,13 @@ impl State {
                     )
                 );
                 if !(is_route_down && spec.trunk.is_none() && self.has_healthy_route(site)) {
+                    let breaker = self.breakers.get(&(key.0, hold.provider.clone()));
+                    if task.agent.is_none() && breaker.is_some_and(|row| row.run_status().is_some())
+                    {
+                        // The run may be a block of dead numbers, so the next probe skips ahead.
+                        task.due = self.meta.now;
+                        self.write_task(rows, Some(&before), task);
+                    }
                     return Err(Rejection::DialHeld(hold));
                 }
                 // It stays due, behind the tasks that another route may serve.

@@ -1,8 +1,9 @@
 //! Gives a task its attempt back when a carrier, a bot or a node has failed the call.
 
 use crate::breaker::CallProvider;
-use crate::breaker::dial::{Refund, Refunds};
+use crate::breaker::dial::{Dispute, Refund, Refunds};
 use crate::ids::{CallId, TaskId};
+use crate::limits;
 use crate::outbound::task::{Task, TaskState, read_task};
 use crate::ports::Rows;
 use crate::state::{State, TenantKey};
@@ -31,9 +32,12 @@ impl State {
             return self.task_event("task.done", task, Some(call));
         }
         let spec = self.campaign_spec(&(task.tenant.clone(), task.campaign.clone()));
+        let pause_ms = spec.map_or(limits::TASK_REST_MS, |spec| spec.pause_ms);
+        // Nobody whose phone may have rung is redialled early.
         let delay_ms = refund
             .delay_ms
-            .min(spec.map_or(u64::MAX, |spec| spec.pause_ms));
+            .filter(|_| !refund.has_rung)
+            .map_or(pause_ms, |delay_ms| delay_ms.min(pause_ms));
         let (due, tries) = (
             task.agreed.take().unwrap_or(self.meta.now.plus(delay_ms)),
             task.tries,
@@ -63,34 +67,41 @@ impl State {
             .attempts
             .last()
             .filter(|last| last.call == call && last.outcome.is_none())?;
-        let reason = format!(
-            "{}: {}",
-            breaker.1,
-            self.breakers.get(breaker)?.open.as_ref()?.reason
-        );
-        let has_rung = matches!(breaker.1, CallProvider::Bot(_));
+        let open = self.breakers.get(breaker)?.open.as_ref()?;
+        let reason = format!("{}: {}", breaker.1, open.reason);
         let refunds = Refunds {
             first: Some(call),
             count: 1,
-            ..Refunds::default()
+            strikes: 0,
+            rung: before.refunds.rung,
+            known_status: open.run_status,
         };
-        let refund = Refund {
-            refunds,
-            delay_ms: 1,
-            reason,
-            has_rung,
+        let refund_for = |dispute: Dispute| {
+            // After a failover, the call may have got a callee result from another trunk.
+            if dispute.call != call || dispute.is_callee_result != refunds.known_status.is_some() {
+                None
+            } else if dispute.has_rung {
+                refunds.rung_refund(reason)
+            } else {
+                Some(Refund {
+                    refunds,
+                    delay_ms: Some(1),
+                    reason,
+                    has_rung: false,
+                })
+            }
         };
         if last.disposition.is_none() {
-            // Its agent's leg is still clearing, or it has failed over to another trunk.
+            // One of its legs is still live.
             let dial = self.calls.get_mut(&call)?.auto_dial.as_deref_mut()?;
-            if dial.progress.has_failed {
-                dial.refund.get_or_insert(refund);
-            }
+            let refund = refund_for(dial.dispute(call)?)?;
+            dial.refund.get_or_insert(refund);
             return Some(());
         }
-        if before.disputed != Some(call) || before.is_last || before.state == TaskState::Never {
+        if before.is_last || before.state == TaskState::Never {
             return None;
         }
+        let refund = refund_for(before.disputed?)?;
         let mut task = Task {
             disputed: None,
             ..before.clone()

@@ -101,13 +101,13 @@ impl State {
             .filter(|leg| matches!(leg.role, LegRole::Trunk(..)));
         let is_served =
             callee.is_some_and(|leg| leg.answered_at.is_some()) && !cdr.menus.is_empty();
-        let is_silent = task.response.answers.is_empty()
+        let has_bot_failed = task.response.answers.is_empty()
             && self
                 .auto_dial_of(cdr.call)
-                .is_some_and(|dial| dial.bot_responded == Some(false));
+                .is_some_and(|dial| dial.bot_served == Some(false));
         cdr.answered_at.is_some()
             || (is_served
-                && !is_silent
+                && !has_bot_failed
                 && !is_machine(&cdr.data)
                 && spec.is_some_and(|spec| spec.content.is_agentless()))
     }

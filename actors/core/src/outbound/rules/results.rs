@@ -76,20 +76,18 @@ impl State {
         self.collect_answers(&mut task, &cdr.data);
         // An agent, a survey answer or an outcome settles the task in spite of the failure.
         let is_unsettled = !self.has_reached_callee(&task, cdr) && task.outcome().is_none();
-        if let Some(mut refund) = refund.filter(|_| is_unsettled) {
-            if cdr.disposition == Disposition::NodeLost {
-                // The phone may have rung, and nobody is called twice in a row.
-                let spec = self.campaign_spec(&(task.tenant.clone(), task.campaign.clone()));
-                refund.delay_ms = spec.map_or(limits::TASK_REST_MS, |spec| spec.pause_ms);
-            }
+        if let Some(refund) = refund.filter(|_| is_unsettled) {
             self.refund_task(&mut task, cdr.call, &refund);
             return self.write_task(rows, Some(&before), task);
         }
         if is_present {
             let dial = self.auto_dial_of(cdr.call).filter(|_| is_unsettled);
-            let is_disputed = dial
-                .is_some_and(|dial| dial.progress.has_failed || dial.bot_responded == Some(false));
-            (task.refunds, task.disputed) = (Refunds::default(), is_disputed.then_some(cdr.call));
+            task.disputed = dial.and_then(|dial| dial.dispute(cdr.call));
+            task.refunds = Refunds {
+                rung: task.disputed.map_or(0, |_| task.refunds.rung),
+                known_status: dial.and_then(|dial| dial.progress.status),
+                ..Refunds::default()
+            };
             self.next_step(&mut task, cdr);
         }
         self.move_on(rows, &before, task, cdr.call);
