@@ -502,8 +502,8 @@ shapes! {
         "OUTCOME" "outcome", "CALL" "call", "RECORDING" "recording"],
         csv ["at" "number" "agent" "disposition" "outcome" "call" "recording"];
     /// Rows of a file of people to be called.
-    TASKS_TAKEN: ["NEW" "made", "KNOWN" "known", "REJECTED" "rejects"],
-        csv ["made" "known" "rejects"];
+    TASKS_TAKEN: ["NEW" "made", "KNOWN" "known", "REJECTED" "rejects", "REACHED" "reached"],
+        csv ["made" "known" "rejects" "reached"];
     /// The result of an import's dry run.
     DRY_RUN: ["ROWS" "rows", "VALID" "valid", "REJECTED" "rejected"],
         csv ["rows" "valid" "rejected" "dry_run"];

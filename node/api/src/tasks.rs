@@ -246,11 +246,14 @@ pub struct NextCall {
     pub why: Option<String>,
 }
 
-/// A batch of call list rows. Resending it creates no duplicate tasks.
+/// A batch of call list rows. People who have an open task, or were already reached, are skipped.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct TaskUpload {
     /// The rows, at most 1,000.
     pub rows: Vec<TaskLine>,
+    /// Also adds the people whom the campaign has already reached.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub recycle: bool,
 }
 
 /// A call list row.
@@ -289,6 +292,9 @@ pub struct TasksImported {
     pub made: u64,
     /// Rows that already had an open task in the campaign.
     pub known: u64,
+    /// Rows that were skipped because the campaign has already reached the person.
+    #[serde(default)]
+    pub reached: u64,
     /// Rejected lines.
     pub rejects: Vec<CustomerReject>,
 }

@@ -169,6 +169,7 @@ fn batch(
     });
     TaskBatch {
         tasks: tasks.collect(),
+        skip_reached: false,
         round: Some(ListScan {
             ended_at: portion.is_last.then_some(now),
             after: portion.after.or(round.after),

@@ -260,6 +260,7 @@ impl Simulation {
             campaign: campaign().1,
             tasks,
             round: None,
+            skip_reached: false,
         }));
     }
 

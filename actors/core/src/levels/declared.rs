@@ -45,6 +45,8 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("SiteRow.tenures", 3),
     ("Task.disputed", 3),
     ("Task.refunds", 3),
+    ("TaskBatch.skip_reached", 3),
+    ("TaskReply::Listed.reached", 3),
     ("TaskMessage.is_deferred", 3),
     ("TrunkSpec.cps_out", 3),
     ("UserRow.inviter", 3),

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::breaker::dial::{Dispute, Refunds};
 use crate::call::Disposition;
+use crate::conversation::MessageStatus;
 use crate::crm::history::WrittenBy;
 use crate::encoding::decode_row;
 use crate::ids::{
@@ -181,6 +182,29 @@ impl Task {
     /// True during its call, or while its message is in the outbox.
     pub fn is_in_progress(&self) -> bool {
         self.call().is_some() || self.state == TaskState::Sending
+    }
+
+    /// True if the person was reached, was left a voicemail, or may have received its message.
+    pub(crate) fn has_made_contact(&self) -> bool {
+        let message = self.response.message.as_ref();
+        self.is_reached
+            || message.is_some_and(|message| message.status == MessageStatus::Unknown)
+            || self
+                .attempts
+                .iter()
+                .any(|one| one.disposition == Some(Disposition::Answered))
+    }
+
+    /// True if another task for the same person and purpose was added at or after `since`.
+    pub(crate) fn is_superseded(&self, rows: &(impl RowsRead + ?Sized), since: TimeMs) -> bool {
+        let tasks = tasks_of_person(rows, &self.tenant, self.number, self.customer.as_ref());
+        tasks.iter().any(|other| {
+            other.id > self.id
+                && other.made_at >= since
+                && other.campaign == self.campaign
+                && other.case == self.case
+                && other.data.has_same_purpose(&self.data)
+        })
     }
 
     /// When anybody may take it: the agent who has promised to call comes first for a while.
@@ -363,6 +387,19 @@ pub fn read_opt_out(
     number: E164,
 ) -> Option<OptOut> {
     decode_row(&rows.get(Table::OptOut, &keys::opt_out(tenant, number))?)
+}
+
+/// The newest tasks of a number, then those of its customer, in all campaigns. A task may appear twice.
+pub(crate) fn tasks_of_person(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    number: E164,
+    customer: Option<&CustomerId>,
+) -> Vec<Task> {
+    std::iter::once(keys::by_number(tenant, number))
+        .chain(customer.map(|customer| keys::by_customer(tenant, customer)))
+        .flat_map(|prefix| tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE))
+        .collect()
 }
 
 /// Tasks to which the index rows lead that begin like this, in the order of the rows, at most so many.

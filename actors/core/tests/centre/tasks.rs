@@ -523,12 +523,14 @@ fn a_rule_puts_a_customer_on_the_list_once() {
             campaign: CampaignName::from("check"),
             tasks: vec![wish],
             round: Some(round),
+            skip_reached: false,
         };
         match change(world, TaskChange::List(batch)) {
             Reply::Task(TaskReply::Listed {
                 made,
                 known,
                 refused,
+                ..
             }) => (made, known, refused.len()),
             other => panic!("{other:?}"),
         }

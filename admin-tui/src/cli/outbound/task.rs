@@ -66,6 +66,9 @@ pub enum TaskVerb {
         table: TableArgs,
         #[command(flatten)]
         notation: NotationArgs,
+        /// Also add people whom the campaign has already reached
+        #[arg(long)]
+        recycle: bool,
     },
     /// Export call attempts with number, agent, time and consent to .xlsx or .csv. With --number or --customer,
     /// also lists recordings, as evidence for a complaint
@@ -231,7 +234,8 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
             campaign,
             table,
             notation,
-        } => task_import::run(session, &campaign, &table, &notation),
+            recycle,
+        } => task_import::run(session, &campaign, &table, &notation, recycle),
         TaskVerb::Export { file, wanted } => export(session, &file, &wanted),
     }
 }

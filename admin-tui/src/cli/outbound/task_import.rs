@@ -12,12 +12,13 @@ use crate::cli::table::{self, NotationArgs, TableArgs};
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
 
-/// Adds the rows to the campaign. Importing a file again creates no duplicate tasks.
+/// Adds the rows to the campaign. People who were already reached need `recycle`.
 pub fn run(
     session: &Session,
     campaign: &str,
     args: &TableArgs,
     notation: &NotationArgs,
+    recycle: bool,
 ) -> Result<Exit, Failure> {
     let options = args.options(session, notation)?;
     let Campaign { fields, .. } = session.client.call(ops::campaign_show(campaign))?;
@@ -57,9 +58,13 @@ pub fn run(
             let taken: TasksImported = table::send(
                 session,
                 &ops::task_import(campaign),
-                &TaskUpload { rows: tasks },
+                &TaskUpload {
+                    rows: tasks,
+                    recycle,
+                },
             )?;
             (total.made, total.known) = (total.made + taken.made, total.known + taken.known);
+            total.reached += taken.reached;
             failed.extend(taken.rejects);
         }
         rejects.add_listed(rows, &failed);
@@ -74,16 +79,34 @@ pub fn run(
             "warning: only the first number of a row is called (rows with several: {with_spare})"
         );
     }
+    if args.dry_run {
+        return table::end_dry_run(session, &table, rejects);
+    }
+    print_totals(session, &table, &total, rejects)
+}
+
+fn print_totals(
+    session: &Session,
+    table: &Table,
+    total: &TasksImported,
+    rejects: Rejects,
+) -> Result<Exit, Failure> {
+    if total.reached > 0 {
+        eprintln!(
+            "warning: skipped people who were already reached (rows: {}); use --recycle to contact them again",
+            total.reached
+        );
+    }
     match session.output {
-        _ if args.dry_run => return table::end_dry_run(session, &table, rejects),
         Output::Table => session.print(&format!(
-            "{} new tasks, {} duplicates, {} rejected\n",
+            "{} new tasks, {} duplicates, {} rejected, {} already reached\n",
             total.made,
             total.known,
-            rejects.count()
+            rejects.count(),
+            total.reached
         )),
         Output::Json | Output::Csv => {
-            table::print_result(session, &table, &shape::TASKS_TAKEN, json!(total))
+            table::print_result(session, table, &shape::TASKS_TAKEN, json!(total))
         }
     }?;
     rejects.finish()

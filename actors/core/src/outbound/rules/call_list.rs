@@ -15,7 +15,7 @@ use crate::operations::event::Value;
 use crate::operations::restore_hold::HeldWork;
 use crate::outbound::campaign::{CampaignRow, ListScan};
 use crate::outbound::task::{
-    NewTask, Task, TaskState, is_do_not_call, keys, read_task, tasks_by_index,
+    NewTask, Task, TaskState, is_do_not_call, keys, read_task, tasks_by_index, tasks_of_person,
 };
 use crate::ports::{Rows, Table};
 use crate::site::{CampaignSpec, Site};
@@ -263,7 +263,7 @@ impl State {
             return Err(Rejection::Conflict("the batch is too large".to_owned()));
         }
         let by_rule = batch.round.is_some();
-        let (mut made, mut known, mut refused) = (0u64, 0u64, Vec::new());
+        let (mut made, mut known, mut reached, mut refused) = (0u64, 0u64, 0u64, Vec::new());
         for (place, wish) in (0u64..).zip(batch.tasks) {
             let wish = NewTask {
                 campaign: batch.campaign.clone(),
@@ -286,7 +286,9 @@ impl State {
                     continue;
                 }
             };
-            if self.make_task(rows, tenant, planned).is_new {
+            if batch.skip_reached && is_already_reached(rows, tenant, &planned) {
+                reached += 1;
+            } else if self.make_task(rows, tenant, planned).is_new {
                 made += 1;
             } else {
                 known += 1;
@@ -311,6 +313,7 @@ impl State {
             made,
             known,
             refused,
+            reached,
         }))
     }
 
@@ -611,15 +614,22 @@ fn number_of(
         .ok_or_else(|| Rejection::Conflict(format!("customer {id} has no number")))
 }
 
+/// True if a new task would contact somebody whom its campaign has already reached.
+fn is_already_reached(rows: &dyn Rows, tenant: &TenantId, planned: &PlannedTask) -> bool {
+    let PlannedTask { wish, number, .. } = planned;
+    let tasks = tasks_of_person(rows, tenant, *number, wish.customer.as_ref());
+    let has_contact = tasks.iter().any(|task| {
+        task.campaign == wish.campaign
+            && task.data.has_same_purpose(&wish.data)
+            && task.has_made_contact()
+    });
+    has_contact && open_task(rows, tenant, wish, *number).is_none()
+}
+
 /// The open task that a customer or number has in the campaign of a wish. Each case has one of its own, so that the
 /// call promised for it does not end with another case, or with a call that goes on already.
 fn open_task(rows: &dyn Rows, tenant: &TenantId, wish: &NewTask, number: E164) -> Option<Task> {
-    let of_number = keys::by_number(tenant, number);
-    let of_customer = wish.customer.as_ref();
-    let of_customer = of_customer.map(|customer| keys::by_customer(tenant, customer));
-    let prefixes = std::iter::once(of_number).chain(of_customer);
-    let tasks = prefixes
-        .flat_map(|prefix| tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE));
+    let tasks = tasks_of_person(rows, tenant, number, wish.customer.as_ref()).into_iter();
     let is_own = |task: &Task| wish.case.is_none() || task.case == wish.case;
     let is_free = |task: &Task| task.case.is_none() && task.call().is_none();
     let open = tasks.filter(|task| {

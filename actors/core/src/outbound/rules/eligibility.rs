@@ -12,7 +12,7 @@ use crate::limits;
 use crate::number::E164;
 use crate::outbound::rules::call_list::campaign_of;
 use crate::outbound::task::{
-    Attempt, Task, TaskState, is_do_not_call, keys, read_task, tasks_by_index,
+    Attempt, Task, TaskState, is_do_not_call, keys, read_task, tasks_of_person,
 };
 use crate::pbx::dial_plan::{Destination, outbound_route};
 use crate::ports::{Rows, Table};
@@ -321,12 +321,8 @@ struct OtherCalls {
 }
 
 fn calls_with(rows: &dyn Rows, site: &Site, task: &Task, now: TimeMs) -> OtherCalls {
-    let tenant = &site.tenant;
-    let of_customer = task.customer.as_ref();
-    let of_customer = of_customer.map(|customer| keys::by_customer(tenant, customer));
-    let prefixes = std::iter::once(keys::by_number(tenant, task.number)).chain(of_customer);
-    let found = prefixes
-        .flat_map(|prefix| tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE));
+    let found =
+        tasks_of_person(rows, &site.tenant, task.number, task.customer.as_ref()).into_iter();
     let all: BTreeMap<TaskId, Task> = found.map(|task| (task.id, task)).collect();
     let today = site.tariff.periods(now).day;
     let is_today = |attempt: &&Attempt| site.tariff.periods(attempt.at).day == today;

@@ -156,6 +156,11 @@ impl State {
         if self.has_level(3) && (!is_current || task.state == TaskState::Due) {
             return Some(WithholdReason::Cancelled("the task was rescheduled"));
         }
+        // A failed message may be retried after its recipient was imported again.
+        let queued = task.response.message.as_ref();
+        if self.has_level(3) && queued.is_some_and(|own| task.is_superseded(rows, own.at)) {
+            return Some(WithholdReason::Cancelled("the recipient has a newer task"));
+        }
         if self.meta.clock.is_unconfirmed() {
             return Some(WithholdReason::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)));
         }

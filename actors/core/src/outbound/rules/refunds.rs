@@ -98,7 +98,8 @@ impl State {
             dial.refund.get_or_insert(refund);
             return Some(());
         }
-        if before.is_last || before.state == TaskState::Never {
+        if before.is_last || before.state == TaskState::Never || before.is_superseded(rows, last.at)
+        {
             return None;
         }
         let refund = refund_for(before.disputed?)?;

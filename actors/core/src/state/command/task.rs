@@ -122,6 +122,9 @@ pub struct TaskBatch {
     /// How far the rule of the campaign has looked at customers; `None` for tasks of a file.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub round: Option<ListScan>,
+    /// Leaves out the people whom the campaign has already reached.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub skip_reached: bool,
 }
 
 /// The wish that a number is not dialled for campaigns any more.
@@ -162,5 +165,8 @@ pub enum TaskReply {
         known: u64,
         /// Those who cannot be called: place in the batch from 0, and reason.
         refused: Vec<(u64, String)>,
+        /// Those whom `skip_reached` left out.
+        #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+        reached: u64,
     },
 }

@@ -1,7 +1,7 @@
 //! Message campaigns while their provider fails.
 
 use strowger_core::conversation::{ConversationAction, OutboundMessage};
-use strowger_core::state::command::SiteApply;
+use strowger_core::state::command::{SiteApply, TaskBatch};
 
 use super::*;
 
@@ -69,6 +69,46 @@ fn a_task_is_open_while_its_message_is_in_the_outbox() {
     attempt(&mut world, SendResult::Sent(Vec::new()));
     assert_eq!(progress(&world), (0, 1, 1));
     assert_eq!(claim(&mut world), []);
+}
+
+/// Imports three subscribers. Returns how many are new, open and already reached.
+fn reimport(world: &mut World, skip_reached: bool) -> (u64, u64, u64) {
+    let batch = TaskBatch {
+        campaign: "check".into(),
+        tasks: (0..3).map(subscriber).collect(),
+        round: None,
+        skip_reached,
+    };
+    match change(world, TaskChange::List(batch)) {
+        Reply::Task(TaskReply::Listed {
+            made,
+            known,
+            reached,
+            ..
+        }) => (made, known, reached),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_reimport_skips_reached_people_unless_recycled() {
+    let (mut world, _) = queued([0, 1, 2]);
+    attempt(&mut world, SendResult::Sent(Vec::new()));
+    attempt(&mut world, SendResult::Failed("554".to_owned()));
+    assert_eq!(reimport(&mut world, true), (1, 1, 1));
+    assert_eq!(reimport(&mut world, false), (1, 2, 0));
+}
+
+#[test]
+fn a_retry_does_not_duplicate_a_newer_task() {
+    let (mut world, [old]) = queued([0]);
+    let message = attempt(&mut world, SendResult::Failed("554".to_owned()));
+    try_add(&mut world, subscriber(0)).expect("added");
+    act(&mut world, message, ConversationAction::Retry(message.seq));
+    assert_eq!(claim(&mut world), []);
+    assert_eq!(task(&world, old).note, "the recipient has a newer task");
+    round(&mut world);
+    assert_eq!(claim(&mut world).len(), 1);
 }
 
 #[test]

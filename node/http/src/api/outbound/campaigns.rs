@@ -162,6 +162,7 @@ pub async fn import(
         let next = "send at most 1,000 rows per request";
         return Err(ApiError::bad_request("too many rows", next));
     }
+    let skip_reached = !upload.recycle && context.has_level(3);
     let own = campaign.clone();
     let read = read_blocking(&context, move |rows| {
         let lines = upload.rows.into_iter();
@@ -181,6 +182,7 @@ pub async fn import(
             campaign: campaign.clone(),
             tasks: part.iter().map(|(_, wish)| wish.clone()).collect(),
             round: None,
+            skip_reached,
         };
         let change = CrmChange::Task(TaskChange::List(batch));
         let reply = propose(&context, None, change).await?;
@@ -188,11 +190,13 @@ pub async fn import(
             made,
             known,
             refused,
+            reached,
         }) = reply
         else {
             return Err(unexpected_reply(&reply));
         };
         (taken.made, taken.known) = (taken.made + made, taken.known + known);
+        taken.reached += reached;
         let rejects = refused.into_iter().filter_map(|(place, reason)| {
             let (line, _) = part.get(usize::try_from(place).ok()?)?;
             Some(api::CustomerReject {
