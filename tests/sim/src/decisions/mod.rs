@@ -119,14 +119,14 @@ pub fn compare(record: &str) -> Result<(), String> {
         let entry: Value = serde_json::from_str(line).map_err(|error| error.to_string())?;
         let (meta, batch) = proposals(&entry, &core).map_err(|why| format!("{why}\n{line}"))?;
         let decided = core.decide(meta, &batch);
-        if decided != entry["decided"] {
+        let mut differences = Vec::new();
+        differ("", &entry["decided"], &decided, &mut differences);
+        if !differences.is_empty() {
             let mut text = String::new();
             for earlier in before.iter().rev().take(BEFORE).rev() {
                 let _ = writeln!(text, "before: {earlier}");
             }
             let _ = writeln!(text, "entry {}: {}", meta.index, entry["proposals"]);
-            let mut differences = Vec::new();
-            differ("", &entry["decided"], &decided, &mut differences);
             let more = differences.len().saturating_sub(TOLD);
             for one in differences.iter().take(TOLD) {
                 let _ = writeln!(text, "  {one}");
@@ -166,6 +166,7 @@ fn proposals(entry: &Value, core: &Core) -> Result<(EntryMeta, Vec<Proposal>), S
 /// Lists where two values differ, by path.
 fn differ(path: &str, recorded: &Value, today: &Value, found: &mut Vec<String>) {
     match (recorded, today) {
+        _ if recorded == today => {}
         (Value::Object(one), Value::Object(other)) => {
             for key in one
                 .keys()
@@ -186,7 +187,19 @@ fn differ(path: &str, recorded: &Value, today: &Value, found: &mut Vec<String>) 
                 differ(&format!("{path}[{at}]"), one, other, found);
             }
         }
-        _ if recorded == today => {}
+        (Value::String(one), Value::String(other))
+            if path.ends_with(".hears")
+                && without_type_names(one).eq(without_type_names(other)) => {}
         _ => found.push(format!("{path}: {recorded} was recorded, now {today}")),
     }
+}
+
+/// Splits `Debug` text and drops the names of nested structs, since renaming a type changes no decision.
+fn without_type_names(text: &str) -> impl Iterator<Item = &str> {
+    text.split_inclusive(" {").map(|part| {
+        part.strip_suffix(" {")
+            .map(|head| head.trim_end_matches(char::is_alphanumeric))
+            .filter(|head| head.ends_with('('))
+            .unwrap_or(part)
+    })
 }
