@@ -4,15 +4,15 @@
 //! | Module | Content |
 //! |---|---|
 //! | [`app`] | state; messages in, effects out |
-//! | [`spawn_action`], [`spawn_fetch`] | acts on the selected thing, and the questions that they need |
+//! | [`act`], [`ask`] | acts on the selected thing, and the questions that they need |
 //! | [`form`] | configuration forms and their requests |
 //! | [`passing`] | transfers that have begun, and how they end |
 //! | [`view`], [`target`] | screens and their lists; things that rows stand for |
 //! | [`keys`], [`mouse`] | the table of all commands; clicks |
-//! | [`need`], [`priority`] | which commands make sense now; rows that move under the hand |
+//! | [`need`], [`haste`] | which commands make sense now; rows that move under the hand |
 //! | [`words`] | the language of the screen |
 //! | [`model`], [`trial`] | the latest answers |
-//! | [`subscribes_to`], [`paths`], [`due`] | the data that the screen shows, and which requests for it are due |
+//! | [`wants`], [`paths`], [`due`] | the data that the screen shows, and which requests for it are due |
 //! | [`grid`], [`kept`] | lists: columns, filter, order, selection; lists that were made already |
 //! | [`views`] | content of each list, and of each thing that is opened |
 //! | [`draw`] | the screen |

@@ -82,11 +82,11 @@ pub const STEADY_PACKETS: u32 = 50;
 /// An attacker on the same host who tries all ports sends fewer packets to each.
 pub const MOVED_PORT_PACKETS: u32 = 25;
 
-/// Packets for hosts that were only named, and have sent nothing themselves ([`Reach::Claimed`]): five seconds of
+/// Packets for hosts that were only named, and have sent nothing themselves ([`AllowedHosts::Claimed`]): five seconds of
 /// sound. Phones send as soon as they are connected, also while nobody speaks, and those that only listen report
 /// what they hear within this time.
 ///
-/// [`Reach::Claimed`]: crate::Reach::Claimed
+/// [`AllowedHosts::Claimed`]: crate::AllowedHosts::Claimed
 pub const UNHEARD_PACKETS: u32 = 250;
 /// After that, such a host gets one packet each time. Some servers find out from it where we are.
 pub const UNHEARD_EVERY: Duration = Duration::from_secs(1);

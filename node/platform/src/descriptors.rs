@@ -87,7 +87,7 @@ static SHARES: OnceLock<FdBudget> = OnceLock::new();
 /// Files that only keep low numbers free for [`move_to_low_fd`].
 static LOW: Mutex<Vec<OwnedFd>> = Mutex::new(Vec::new());
 
-/// The shares of this process; before [`raise`] was called, those of an ample limit.
+/// The shares of this process; before [`raise_limit`] was called, those of an ample limit.
 pub fn fd_budget() -> FdBudget {
     SHARES
         .get()

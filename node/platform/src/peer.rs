@@ -64,7 +64,7 @@ impl ActorRequest {
 pub enum PeerRequest {
     /// The status of the node. Answered with [`PeerStatus`].
     Status,
-    /// The bytes of a blob from an offset, at most a piece. Answered with [`Piece`].
+    /// The bytes of a blob from an offset, at most a piece. Answered with [`BlobChunk`].
     Piece(BlobId, u64),
     /// Fetch these blobs from me unless you hold them. Answered with [`BlobsPresent`].
     Hold(Vec<BlobId>),
@@ -72,7 +72,7 @@ pub enum PeerRequest {
     Record(Vec<ReplicatedChunk>),
     /// The passages of a recording. Answered with `Passages`.
     Passages(RecordingId),
-    /// The passage of a recording with this number. Answered with [`Piece`].
+    /// The passage of a recording with this number. Answered with [`BlobChunk`].
     Passage(RecordingId, u64),
     /// Keep the sound of a text that was spoken during a call. Answered with [`BlobsPresent`].
     Spoken(TtsCacheEntry),

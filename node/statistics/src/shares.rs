@@ -1,4 +1,4 @@
-//! Reads one client's [share](strowger_core::statistics::fd_budget) of a queue's statistics.
+//! Reads one client's [share](strowger_core::statistics::shares) of a queue's statistics.
 
 use serde::de::DeserializeOwned;
 use strowger_core::ids::{ClientName, TenantId};

@@ -79,7 +79,7 @@ pub enum Subject {
     ChannelQueue(Medium, QueueName),
     /// An agent's conversations of one channel.
     ChannelAgent(Medium, AgentId),
-    /// One owner's [share](super::fd_budget) of a queue or of its channel.
+    /// One owner's [share](super::shares) of a queue or of its channel.
     QueueShare(String),
 }
 
