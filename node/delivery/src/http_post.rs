@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
 use rustls_pki_types::CertificateDer;
 use sha2::Sha256;
-use strowger_platform::failure::Failure;
+use strowger_platform::failure::{Failure, Scope};
 use strowger_platform::http_client::{Client, Credential, Destinations};
 
 use crate::limits;
@@ -81,7 +81,15 @@ impl WebhookClient {
         if answer.status().is_success() {
             return Ok(());
         }
-        Err(Failure::from_http(&answer, &String::from_utf8_lossy(&body)))
+        let mut failure = Failure::from_http(&answer, &String::from_utf8_lossy(&body));
+        match answer.status().as_u16() {
+            // Many receivers report a wrong signature this way.
+            400 => failure.is_generic = true,
+            // A web application firewall rejects single payloads, which must not block the rest.
+            403 if failure.retry_after.is_none() => failure.scope = Scope::Unclassified,
+            _ => {}
+        }
+        Err(failure)
     }
 }
 

@@ -19,6 +19,8 @@ pub const LOSS_PROBE: Backoff = Backoff::from_secs(15, 900);
 pub const LOSS_MEMORY: Duration = Duration::from_secs(3_600);
 /// New jobs in a row whose deferral counts as the provider's fault, such as a relay without DNS.
 pub const DEFERRAL_STREAK: usize = 50;
+/// The same for generic rejections. A receiver that rejects some event types causes shorter runs.
+pub const REJECTION_STREAK: usize = 20;
 /// Unclassified errors that make a dead letter once other jobs have succeeded.
 pub const POISON_FAILURES: u32 = 5;
 /// The longest delay of a job whose errors nothing explains. Its requests may be billed.

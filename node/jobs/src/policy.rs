@@ -45,6 +45,7 @@ struct Streaks {
     losses: usize,
     last_loss: Duration,
     deferrals: usize,
+    rejections: usize,
 }
 
 /// A job with errors that may be the provider's.
@@ -127,7 +128,10 @@ impl Policy {
                 // Before the claim, a temporary error is a local one.
                 let is_deferral = failure.scope == Scope::Temporary && report.is_claimed;
                 self.streaks.deferrals += usize::from(is_deferral && report.job.attempts == 0);
-                if is_deferral && self.streaks.deferrals >= limits::DEFERRAL_STREAK {
+                self.streaks.rejections += usize::from(failure.is_generic);
+                if is_deferral && self.streaks.deferrals >= limits::DEFERRAL_STREAK
+                    || failure.is_generic && self.streaks.rejections >= limits::REJECTION_STREAK
+                {
                     self.trip(report.started, now, failure);
                 } else if self.is_probe(report.started) {
                     self.try_close(now);

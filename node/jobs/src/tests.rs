@@ -270,3 +270,14 @@ fn one_jobs_unclassified_deferral_is_temporary() {
     });
     assert!(run.failed.is_empty() && run.spent > limits::POISON_FAILURES && !run.had_alarm);
 }
+
+#[test]
+fn rejecting_every_job_opens_the_breaker() {
+    let rejection = Failure {
+        is_generic: true,
+        ..Failure::permanent("HTTP 400")
+    };
+    let run = simulate(0, 1, |_, second| (second < 60).then(|| rejection.clone()));
+    let probes = run.failed.len() - limits::REJECTION_STREAK;
+    assert!(run.had_alarm && probes <= 7, "{probes}");
+}

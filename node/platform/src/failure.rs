@@ -42,6 +42,8 @@ pub struct Failure {
     pub message: String,
     /// The delay that the provider asks for.
     pub retry_after: Option<Duration>,
+    /// A permanent error that a misconfigured provider returns for every item.
+    pub is_generic: bool,
 }
 
 impl Failure {
@@ -51,6 +53,7 @@ impl Failure {
             scope,
             message: message.into().replace(char::is_control, " "),
             retry_after: None,
+            is_generic: false,
         }
     }
 
