@@ -26,8 +26,9 @@ const STALL: Duration = Duration::from_secs(25);
 /// Time for a late duplicate to arrive.
 const GRACE: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// An SMPP rebind, or the redial of a call that was lost with its node, takes up to a minute.
-const PHASE_TIMEOUT: Duration = Duration::from_secs(120);
+/// An SMPP rebind, or the redial of a call that was lost with its node, takes up to a minute. A bot's bad item
+/// may be redialled twice.
+const PHASE_TIMEOUT: Duration = Duration::from_secs(180);
 
 #[test]
 #[ignore = "make test-long PART=providers"]

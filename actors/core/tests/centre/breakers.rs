@@ -407,6 +407,32 @@ fn a_failed_bot_stops_its_campaign_until_a_probe_succeeds() {
 }
 
 #[test]
+fn a_task_that_a_working_bot_rejects_again_spends_its_attempt() {
+    let mut dialer = Dialer::with_campaign(DiallingMode::Agentless, 2, |_, spec| {
+        (spec.calls_per_customer, spec.content.lines) = (2, 1);
+    });
+    let next_session = |dialer: &mut Dialer, status| {
+        (0..200)
+            .find(|_| {
+                dialer.round();
+                !ringing(&dialer.world).is_empty()
+            })
+            .expect("a task is dialled");
+        dialer.talk(status)
+    };
+    let rejection = BotStatus::Failed(BotFailure::Disconnected);
+    next_session(&mut dialer, rejection.clone());
+    dialer
+        .world
+        .propose(Command::BotRecovered(tenant(), "ada".into()));
+    let call = next_session(&mut dialer, BotStatus::Active);
+    dialer.world.act(Action::Hangup { call });
+    dialer.world.run();
+    next_session(&mut dialer, rejection);
+    assert!(dialer.spent() == 2 && !dialer.blocked_by().contains("bot ada"));
+}
+
+#[test]
 fn three_hangups_in_silence_are_the_bots_fault() {
     let mut dialer = Dialer::new(DiallingMode::Agentless, 3, |_| {});
     for _ in 0..3 {

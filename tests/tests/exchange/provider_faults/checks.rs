@@ -59,9 +59,9 @@ pub fn settled(cell: &Provider, snapshot: &Snapshot) -> Check {
         items.keys()
     );
     let alarms = snapshot.alarms(cell.kind);
-    // A single failure in mid-session opens no breaker, so only a later session clears its alarm.
+    // A single session's failure opens no breaker, so only a later session clears its alarm.
     let may_linger = cell.kind.protocol == Protocol::Bot
-        && matches!(cell.fault, Fault::Stall | Fault::LostReply);
+        && matches!(cell.fault, Fault::Stall | Fault::LostReply | Fault::BadItem);
     ensure!(
         alarms.is_empty() || may_linger,
         "the alarm has not cleared: {alarms:?}"

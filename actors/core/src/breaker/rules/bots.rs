@@ -167,8 +167,13 @@ impl State {
         if fault == SessionFault::Hangup && task.is_none() {
             return None;
         }
-        let is_charged = matches!(fault, SessionFault::Hangup | SessionFault::Aborted);
+        let was_refunded = self
+            .auto_dial_of(id)
+            .is_some_and(|dial| dial.refunds.rung > 0);
         let row = self.breaker_mut(key);
+        // A bot that works for others and fails the same task again rejects that task.
+        let is_charged = matches!(fault, SessionFault::Hangup | SessionFault::Aborted)
+            || was_refunded && row.open.is_none();
         row.add_failure(FailedItem {
             item: id.0,
             leg,
@@ -177,8 +182,9 @@ impl State {
             is_late: fault == SessionFault::Aborted,
             charged: task.filter(|_| is_charged).map(|task| (task, id)),
         });
-        let is_open =
-            row.open.is_some() || fault == SessionFault::Refused || self.has_bot_streak(key, id);
+        let is_open = row.open.is_some()
+            || fault == SessionFault::Refused && !is_charged
+            || self.has_bot_streak(key, id);
         if is_open {
             let open = self.open_breaker(key, reason);
             open.needs_audio |= matches!(fault, SessionFault::Silent | SessionFault::Hangup);
