@@ -510,7 +510,9 @@ impl Engine {
     /// [`MediaError`] if the leg is not open.
     pub fn set_ringback(&self, leg: LegKey, mode: Ringback) -> Result<(), MediaError> {
         // Rendered once, outside the workers.
-        Tone::Ringback.clip();
+        if let Some(tone) = mode.tone() {
+            tone.clip();
+        }
         self.surely(leg, Command::Ringback(leg, mode))
     }
 

@@ -79,6 +79,7 @@ mod socket;
 pub mod srtp;
 pub mod stream;
 pub mod tone;
+mod tone_zone;
 pub mod types;
 pub mod wav;
 pub mod webrtc;
@@ -96,6 +97,7 @@ pub use recorder::{ChunkReceiver, PASSAGE_BYTES, Recorder, RecordingChunk, Recor
 pub use simulated::SimulatedEngine;
 pub use strowger_types::srtp::{MasterKey, Rollover, SrtpKeys, Suite};
 pub use tone::Tone;
+pub use tone_zone::ToneZone;
 pub use types::{
     AllowedHosts, Codec, Digit, DtmfTransport, EngineConfig, LegKey, LegMedia, NewLeg, OpenLeg,
     PlayToken, PortPriority, Repeat, Ringback,

@@ -1,4 +1,4 @@
-//! Call progress tones (ITU-T E.180, European cadences), rendered to clips.
+//! Call progress tones (ITU-T E.180), rendered to clips.
 //!
 //! One cadence is rendered and looped. All frequencies are whole hertz and cadences that sound
 //! without pause last whole seconds, so the loop has no seam.
@@ -7,6 +7,7 @@ use std::f64::consts::TAU;
 use std::sync::{Arc, OnceLock};
 
 use crate::clip::{Clip, SAMPLE_RATE};
+use crate::tone_zone::ToneZone;
 
 /// A tone the engine makes by itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -14,12 +15,12 @@ use crate::clip::{Clip, SAMPLE_RATE};
 pub enum Tone {
     /// 425 Hz without pause.
     Dial,
-    /// 425 Hz, 1 s on, 4 s off.
-    Ringback,
-    /// 425 Hz, 480 ms on and off.
-    Busy,
-    /// 425 Hz, 240 ms on and off: the number cannot be reached.
-    Congestion,
+    /// The called phone rings.
+    Ringback(ToneZone),
+    /// The called party is busy.
+    Busy(ToneZone),
+    /// The number cannot be reached.
+    Congestion(ToneZone),
     /// Two short 600 Hz bursts, then silence: the request is done.
     Confirmation,
     /// Low, falling pair, then silence: the request is refused.
@@ -43,15 +44,15 @@ type Part = (u16, u16, u32);
 impl Tone {
     /// The tone as a clip; the named ones are made once.
     pub fn clip(self) -> Arc<Clip> {
-        static NAMED: [OnceLock<Arc<Clip>>; 7] = [const { OnceLock::new() }; 7];
+        static NAMED: [OnceLock<Arc<Clip>>; 4] = [const { OnceLock::new() }; 4];
         let (slot, cadence): (usize, &[Part]) = match self {
             Self::Dial => (0, &[(425, 0, 1_000)]),
-            Self::Ringback => (1, &[(425, 0, 1_000), (0, 0, 4_000)]),
-            Self::Busy => (2, &[(425, 0, 480), (0, 0, 480)]),
-            Self::Congestion => (3, &[(425, 0, 240), (0, 0, 240)]),
-            Self::Confirmation => (4, &[(600, 0, 100), (0, 0, 100), (600, 0, 100), (0, 0, 700)]),
-            Self::Refusal => (5, &[(480, 0, 250), (350, 0, 350), (0, 0, 400)]),
-            Self::Recording => (6, &[(1_400, 0, 400), (0, 0, 14_600)]),
+            Self::Ringback(zone) => return zone.ringback(),
+            Self::Busy(zone) => return zone.busy(),
+            Self::Congestion(zone) => return zone.congestion(),
+            Self::Confirmation => (1, &[(600, 0, 100), (0, 0, 100), (600, 0, 100), (0, 0, 700)]),
+            Self::Refusal => (2, &[(480, 0, 250), (350, 0, 350), (0, 0, 400)]),
+            Self::Recording => (3, &[(1_400, 0, 400), (0, 0, 14_600)]),
             Self::Sine(hz) => return render(&[(hz, 0, 1_000)]),
             Self::Dual(low, high) => return render(&[(low, high, 1_000)]),
         };
@@ -59,7 +60,7 @@ impl Tone {
     }
 }
 
-fn render(cadence: &[Part]) -> Arc<Clip> {
+pub(crate) fn render(cadence: &[Part]) -> Arc<Clip> {
     let mut pcm = Vec::new();
     for &(first, second, ms) in cadence {
         let samples = usize::try_from(SAMPLE_RATE / 1_000 * ms).unwrap_or_default();
@@ -115,8 +116,39 @@ mod tests {
 
     #[test]
     fn cadences_have_their_lengths_and_are_made_once() {
-        assert_eq!(Tone::Ringback.clip().duration_ms(), 5_000);
+        let busy = Tone::Busy(ToneZone::default());
         assert_eq!(Tone::Confirmation.clip().duration_ms(), 1_000);
-        assert!(Arc::ptr_eq(&Tone::Busy.clip(), &Tone::Busy.clip()));
+        assert!(Arc::ptr_eq(&busy.clip(), &busy.clip()));
+    }
+
+    #[test]
+    fn progress_tones_follow_the_country() {
+        let zone = ToneZone::from_calling_code;
+        let expected: [(Tone, &[f64], &[usize]); 8] = [
+            (Tone::Ringback(zone("1")), &[440.0, 480.0], &[2_000, 4_000]),
+            (Tone::Busy(zone("1")), &[480.0, 620.0], &[500, 500]),
+            (Tone::Congestion(zone("1")), &[480.0, 620.0], &[250, 250]),
+            (
+                Tone::Ringback(zone("44")),
+                &[400.0, 450.0],
+                &[400, 200, 400, 2_000],
+            ),
+            (Tone::Ringback(zone("33")), &[440.0], &[1_500, 3_500]),
+            (Tone::Busy(zone("86")), &[450.0], &[350, 350]),
+            (Tone::Ringback(zone("")), &[425.0], &[1_000, 4_000]),
+            (Tone::Busy(zone("999")), &[425.0], &[480, 480]),
+        ];
+        for (tone, frequencies, cadence) in expected {
+            let clip = tone.clip();
+            let is_silent: Vec<bool> = clip.pcm().chunks(8).map(|ms| ms == [0; 8]).collect();
+            let runs: Vec<usize> = is_silent
+                .chunk_by(|a, b| a == b)
+                .map(<[bool]>::len)
+                .collect();
+            assert_eq!(runs, cadence, "{tone:?}");
+            let burst = &clip.pcm()[..cadence[0] * 8];
+            let power: f64 = frequencies.iter().map(|hz| share(burst, *hz)).sum();
+            assert!(power > 0.95, "{tone:?}: {power}");
+        }
     }
 }

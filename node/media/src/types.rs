@@ -6,6 +6,9 @@ use std::time::Duration;
 
 pub use strowger_types::codec::Codec;
 
+use crate::tone::Tone;
+use crate::tone_zone::ToneZone;
+
 /// Names a leg; chosen by the caller, unique among the open legs of an engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct LegKey(pub u128);
@@ -228,9 +231,18 @@ pub enum Ringback {
     #[default]
     Off,
     /// While it sends no early media.
-    Fallback,
+    Fallback(ToneZone),
     /// Whatever it sends: its early media is not authorised (RFC 5009).
-    Always,
+    Always(ToneZone),
+}
+
+impl Ringback {
+    pub(crate) fn tone(self) -> Option<Tone> {
+        match self {
+            Self::Off => None,
+            Self::Fallback(zone) | Self::Always(zone) => Some(Tone::Ringback(zone)),
+        }
+    }
 }
 
 /// How an engine is set up.

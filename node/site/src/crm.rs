@@ -17,7 +17,8 @@ const UNREAD: &str = "?";
 pub(super) const COUNTRY: GlobalKey = GlobalKey::text(
     "country",
     "\"86\"",
-    "country calling code or ISO code, such as `DE`. Without it, only E.164 numbers (with +) are recognised",
+    "country calling code or ISO code, such as `DE`. Selects the [call progress tones](sip-behaviour.md#call-progress-tones). \
+     Without it, only E.164 numbers (with +) are recognised",
     |_, site, text| {
         if text.value.is_empty() {
             return Ok(());

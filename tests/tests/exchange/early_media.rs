@@ -10,7 +10,8 @@ use strowger_tests::rtp::Audio;
 
 use super::apart::{SOON, hears};
 
-const RINGBACK_HZ: u32 = 425;
+/// The site is in China.
+const RINGBACK_HZ: u32 = 450;
 const CARRIER_HZ: u32 = 900;
 
 const TRUNKS: &str = r#"
@@ -96,7 +97,10 @@ fn ringback_fills_in_for_early_media_and_dtmf_passes() {
         let site = directory.join("basic.toml");
         std::fs::write(
             &site,
-            std::fs::read_to_string(&site).expect("read") + TRUNKS,
+            std::fs::read_to_string(&site)
+                .expect("read")
+                .replace("[tenant]", "[tenant]\ncountry = \"CN\"")
+                + TRUNKS,
         )
         .expect("written");
     });

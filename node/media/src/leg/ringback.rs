@@ -8,7 +8,6 @@ use crate::g711::{self, Law};
 use crate::g722;
 use crate::limits;
 use crate::player::Player;
-use crate::tone::Tone;
 use crate::types::{Codec, PlayToken, Repeat, Ringback};
 
 /// Audio that peaks below this (−54 dBov) is an idle channel.
@@ -60,13 +59,16 @@ impl Leg {
 
     /// Starts or stops the ringback that this leg hears in place of `from`.
     pub(crate) fn update_ringback(&mut self, from: &Self, now: Instant) {
-        let is_due =
-            |ringing: &RingbackState| ringing.mode == Ringback::Always || now >= ringing.deadline;
-        if !from.ringing.as_ref().is_some_and(is_due) {
+        let due = from.ringing.as_ref().filter(|ringing| {
+            matches!(ringing.mode, Ringback::Always(_)) || now >= ringing.deadline
+        });
+        let Some(tone) = due.and_then(|ringing| ringing.mode.tone()) else {
             self.ringback = None;
-        } else if self.ringback.is_none() {
+            return;
+        };
+        if self.ringback.is_none() {
             self.ringback = Some(Player::new(Playback {
-                clip: Tone::Ringback.clip(),
+                clip: tone.clip(),
                 repeat: Repeat::Loop,
                 samples_max: None,
                 token: PlayToken::default(),
@@ -83,7 +85,7 @@ mod tests {
     fn silent_g722_is_not_early_media() {
         let (now, mut encoder) = (Instant::now(), g722::Encoder::new());
         let mut ringing = RingbackState {
-            mode: Ringback::Always,
+            mode: Ringback::Always(crate::ToneZone::default()),
             was_audible: false,
             deadline: now,
         };

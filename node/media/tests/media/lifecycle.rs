@@ -154,7 +154,7 @@ fn unknown_twice_opened_and_twice_closed_legs_get_clear_answers() {
     assert_eq!(engine.mix(leg, &[other]), unknown);
     assert_eq!(engine.unbridge(leg), unknown);
     assert_eq!(
-        engine.play(leg, Tone::Busy.clip(), Repeat::Once, PlayToken(1)),
+        engine.play(leg, Tone::Dial.clip(), Repeat::Once, PlayToken(1)),
         unknown
     );
     assert_eq!(engine.stop_playing(leg), unknown);

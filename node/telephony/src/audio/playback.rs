@@ -8,7 +8,7 @@ use strowger_actors::ports::LegEvent;
 use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::{BlobId, LegId};
 use strowger_core::ivr::speech::{Announcement, DtmfDigit, Language};
-use strowger_media::{Clip, Event, EventReceiver, LegKey, PlayToken, Repeat};
+use strowger_media::{Clip, Event, EventReceiver, LegKey, PlayToken, Repeat, ToneZone};
 use strowger_speech::prompt_pack::Phrase;
 use tracing::{debug, warn};
 
@@ -24,6 +24,15 @@ const MISSING_LOOK: Duration = Duration::from_secs(1);
 /// The key of a leg in the RTP engine.
 pub fn leg_key(leg: LegId) -> LegKey {
     LegKey(u128::from(leg.0))
+}
+
+/// The tone zone of the site that a leg's call belongs to.
+pub fn tone_zone(shared: &Shared, leg: LegId) -> ToneZone {
+    let call = shared.legs.call_of(leg);
+    let state = shared.state.read();
+    let site = call.and_then(|call| state.site(&state.calls.get(&call)?.tenant));
+    site.map(|site| ToneZone::from_calling_code(&site.numbering.country))
+        .unwrap_or_default()
 }
 
 /// A phrase as audio. English stands in for a prompt pack that was removed or has not reached this node yet.

@@ -9,7 +9,7 @@ use strowger_media::{Engine, Ringback};
 
 use super::{LegEntry, accept_sdp, optional_srtp, report_event};
 use crate::Shared;
-use crate::audio::playback::leg_key;
+use crate::audio::playback::{leg_key, tone_zone};
 
 /// What an outgoing leg has signalled before its answer.
 #[derive(Debug, Default)]
@@ -65,6 +65,7 @@ pub(super) fn source_for(shared: &Shared, listener: LegId) -> Option<LegId> {
 
 /// Updates all legs of the call of `leg`: one fork may ring while another is bridged.
 fn update_ringback(shared: &Shared, leg: LegId) {
+    let zone = tone_zone(shared, leg);
     let call = shared.legs.call_of(leg);
     let mut forks: Vec<LegId> = {
         let state = shared.state.read();
@@ -86,9 +87,9 @@ fn update_ringback(shared: &Shared, leg: LegId) {
     for fork in forks {
         if let Some(entry) = legs.get_mut(&fork).filter(|entry| entry.is_negotiated()) {
             let mode = if entry.early.is_unauthorised {
-                Ringback::Always
+                Ringback::Always(zone)
             } else {
-                Ringback::Fallback
+                Ringback::Fallback(zone)
             };
             entry.early.set_ringback(&shared.engine, fork, mode);
         }

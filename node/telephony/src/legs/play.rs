@@ -216,7 +216,8 @@ impl NodeLegs {
             | Audio::Notice(ConfirmationTone::Refused, _) => tone(Tone::Refusal),
             Audio::Ringing => {
                 // A caller without a media session was sent 180, and makes its own ringback.
-                let _ = engine.play_tone(key, Tone::Ringback, None, token);
+                let ringback = Tone::Ringback(playback::tone_zone(shared, leg));
+                let _ = engine.play_tone(key, ringback, None, token);
                 Some(None)
             }
             Audio::Replay(recording, from_ms, _) => {
