@@ -153,8 +153,8 @@ pub use self::site_edits::{
 };
 pub use self::sites::{
     ExtensionImport, ExtensionsImported, GeneratedSecret, SITE_FILE_KEYS, SITE_LANGUAGES,
-    SITE_SECRET_KEYS, SITE_WORD_SOUND, SITE_WORD_TEXTS, SiteChange, SiteUpload, SiteVersion,
-    ffmpeg_command, is_prompt_set_file,
+    SITE_SECRET_KEYS, SITE_WORD_SOUNDS, SITE_WORD_TEXTS, SiteChange, SiteUpload, SiteVersion,
+    ffmpeg_command, is_prompt_set_file, prompt_set_files,
 };
 pub use self::standing::{
     AnsweredOffer, ComputedProfile, ComputedValue, CustomerOffer, CustomerSegment,

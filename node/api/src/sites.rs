@@ -39,12 +39,25 @@ pub const SITE_LANGUAGES: &str = "language";
 /// The texts in a folder of words. Its other files are recordings, each named after its word.
 pub const SITE_WORD_TEXTS: [&str; 3] = ["rules", "words", "said"];
 
-/// The ending of such a recording.
-pub const SITE_WORD_SOUND: &str = ".wav";
+/// The extensions of such a recording, in order of preference.
+pub const SITE_WORD_SOUNDS: [&str; 4] = [".wav", ".WAV", ".wav49", ".gsm"];
 
 /// True for the name of a file that belongs to a folder of words.
 pub fn is_prompt_set_file(name: &str) -> bool {
-    SITE_WORD_TEXTS.contains(&name) || name.ends_with(SITE_WORD_SOUND)
+    SITE_WORD_TEXTS.contains(&name) || SITE_WORD_SOUNDS.iter().any(|suffix| name.ends_with(suffix))
+}
+
+/// The files to upload from the listing of a prompt pack: its texts, and each recording in its preferred format.
+pub fn prompt_set_files(listing: impl Iterator<Item = String>) -> Vec<String> {
+    let names: std::collections::BTreeSet<String> =
+        listing.filter(|name| is_prompt_set_file(name)).collect();
+    let is_preferred = |name: &&String| {
+        name.rsplit_once('.').is_none_or(|(stem, _)| {
+            let mut formats = SITE_WORD_SOUNDS.iter();
+            formats.find_map(|suffix| names.get(&format!("{stem}{suffix}"))) == Some(*name)
+        })
+    };
+    names.iter().filter(is_preferred).cloned().collect()
 }
 
 /// The shell command that converts an audio file to 8 kHz mono WAV, for error messages.

@@ -5,7 +5,7 @@ use std::fs;
 use std::io::Read;
 use std::path::Path;
 
-use strowger_api::{SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SPOKEN, is_prompt_set_file};
+use strowger_api::{SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SPOKEN, prompt_set_files};
 
 use crate::language;
 use crate::limits;
@@ -34,7 +34,7 @@ fn words(beside: &Path, text: &str) -> Vec<String> {
     for folder in folders.unwrap_or_default() {
         let files = fs::read_dir(beside.join(folder)).into_iter().flatten();
         let names = files.filter_map(|file| file.ok()?.file_name().into_string().ok());
-        let names = names.filter(|name| is_prompt_set_file(name));
+        let names = prompt_set_files(names).into_iter();
         found.extend(names.map(|name| format!("{folder}/{name}")));
     }
     found.truncate(limits::SITE_ATTACHMENTS_MAX);

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::{Component, Path};
 use std::rc::Rc;
 
-use strowger_api::SITE_WORD_SOUND;
+use strowger_api::SITE_WORD_SOUNDS;
 use strowger_core::ids::BlobId;
 use strowger_core::ivr::prompt_set::{CustomPrompt, CustomPromptSet};
 use strowger_core::ivr::speech::Language;
@@ -252,9 +252,11 @@ impl SiteReader<'_> {
         (name, text): (&str, &str),
         (utterance, place): (&Utterance, &str),
     ) -> Result<BlobId, OperatorError> {
-        let recording = own.path.as_ref();
-        let recording = recording.map(|path| format!("{path}/{name}{SITE_WORD_SOUND}"));
-        if let Some(value) = recording.filter(|path| self.attachments.contains_key(path)) {
+        let mut recordings = own
+            .path
+            .iter()
+            .flat_map(|path| SITE_WORD_SOUNDS.map(|suffix| format!("{path}/{name}{suffix}")));
+        if let Some(value) = recordings.find(|path| self.attachments.contains_key(path)) {
             let place = place.to_owned();
             return self.audio(&Located { value, place });
         }
@@ -371,6 +373,21 @@ steps = [
         assert_eq!(written, "Am vierundzwanzigsten Dezember.");
         let english = saying("en-gb", "{it:date}", &[]).expect("valid").site;
         assert!(english.own_words.is_empty(), "its words are recorded");
+    }
+
+    #[test]
+    fn a_pack_may_have_gsm_recordings() {
+        let site = SITE.replace("VOICE", "fr").replace("TEXT", "{it:date}") + FRENCH;
+        let files = BTreeMap::from([
+            ("french/rules".to_owned(), RULES.into()),
+            ("french/words".to_owned(), WORDS.into()),
+            ("french/un.gsm".to_owned(), vec![0xd8; 330]),
+        ]);
+        let site = read("site.toml", &site, &files).expect("valid").site;
+        assert_eq!(
+            site.own_words["fr"].words["un"].sound,
+            site.files["french/un.gsm"]
+        );
     }
 
     #[test]

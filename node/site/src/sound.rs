@@ -145,7 +145,11 @@ mod tests {
     #[test]
     fn stored_audio_is_baseline_wav_and_can_be_reapplied() {
         let adpcm = include_bytes!("../../media/tests/sounds/tone-ima.wav").to_vec();
-        for (name, file) in [("a.wav", adpcm), ("a.ulaw", vec![0x80; 800])] {
+        for (name, file) in [
+            ("a.wav", adpcm),
+            ("a.ulaw", vec![0x80; 800]),
+            ("a.gsm", vec![0xd8; 330]),
+        ] {
             let stored = stored_music(name, file).expect(name);
             assert!(wav::is_baseline(&stored), "{name}");
             assert_eq!(stored_music(name, stored.clone()), Ok(stored));
@@ -162,9 +166,9 @@ mod tests {
 
     #[test]
     fn an_unsupported_codec_gets_a_conversion_command() {
-        let error = stored_music("it's on.gsm", vec![0xd8; 33]).expect_err("unsupported");
-        assert!(error.contains("GSM 06.10"), "{error}");
-        let command = r"ffmpeg -i 'it'\''s on.gsm' -ar 8000 -ac 1 'it'\''s on-8k.wav'";
+        let error = stored_music("it's on.g729", vec![0xd8; 33]).expect_err("unsupported");
+        assert!(error.contains("G.729"), "{error}");
+        let command = r"ffmpeg -i 'it'\''s on.g729' -ar 8000 -ac 1 'it'\''s on-8k.wav'";
         assert!(error.contains(command), "{error}");
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use strowger_api::{SITE_LANGUAGES, SITE_WORD_TEXTS, is_prompt_set_file};
+use strowger_api::{SITE_LANGUAGES, SITE_WORD_TEXTS, prompt_set_files};
 use toml::de::{DeTable, DeValue};
 
 /// The folders that the text of a site names, each with its line. There are none if the text cannot be read.
@@ -38,7 +38,7 @@ pub(crate) fn files(site_folder: &Path, folder: &str) -> BTreeSet<String> {
         .iter()
         .take(2)
         .map(|name| (*name).to_owned());
-    let names = names.filter(|name| is_prompt_set_file(name)).chain(needed);
+    let names = prompt_set_files(names).into_iter().chain(needed);
     names.map(|name| format!("{folder}/{name}")).collect()
 }
 
@@ -65,11 +65,19 @@ mod tests {
         let beside = tempfile::tempdir().expect("a temporary folder");
         let folder = beside.path().join("french");
         std::fs::create_dir(&folder).expect("a temporary folder");
-        for name in ["rules", "un.wav", "notes.txt"] {
+        for name in ["rules", "un.wav", "un.gsm", "dix.gsm", "notes.txt"] {
             std::fs::write(folder.join(name), name).expect("written");
         }
         let files: Vec<String> = files(beside.path(), "french").into_iter().collect();
-        assert_eq!(files, ["french/rules", "french/un.wav", "french/words"]);
+        assert_eq!(
+            files,
+            [
+                "french/dix.gsm",
+                "french/rules",
+                "french/un.wav",
+                "french/words"
+            ]
+        );
         let all = ["frenchman.wav", "french/un.wav", "hold.wav"].map(str::to_owned);
         assert_eq!(stored_files(site, &all), ["french/un.wav"]);
     }

@@ -58,7 +58,6 @@ pub(super) fn container(name: &str, bytes: &[u8]) -> Result<Container, ClipError
         return Ok(Container::Raw(raw));
     }
     match (extension.as_str(), bytes) {
-        ("gsm", _) => unsupported("GSM 06.10"),
         ("g723", _) => unsupported("G.723.1"),
         ("g729", _) => unsupported("G.729"),
         ("ilbc", _) => unsupported("iLBC"),
@@ -77,7 +76,7 @@ impl Container {
     /// The error for a file in this container that has no decodable audio track.
     pub(super) fn unsupported(self) -> ClipError {
         let format = match self {
-            Self::Wav => "WAV without PCM, G.711 or ADPCM audio",
+            Self::Wav => "WAV without PCM, G.711, GSM or ADPCM audio",
             Self::Aiff => "AIFF without PCM or G.711 audio",
             Self::Mp4 => "M4A or MP4 that is incomplete or has no ALAC or mono/stereo AAC-LC track",
             Self::Ogg => "Ogg without Vorbis, Opus or FLAC audio",

@@ -1,9 +1,10 @@
-//! Decodes audio files to 8 kHz mono, with Symphonia for all but Opus and headerless audio.
+//! Decodes audio files to 8 kHz mono, with Symphonia for all but Opus, GSM and headerless audio.
 //!
 //! A small file can hold hours of audio, so the duration is checked during decoding.
 
 mod detect;
 mod error;
+mod gsm;
 mod raw;
 mod riff;
 #[cfg(test)]

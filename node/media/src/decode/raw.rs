@@ -1,6 +1,6 @@
 //! Decodes Asterisk's headerless mono formats, which only the file extension identifies.
 
-use super::{ClipError, check_length};
+use super::{ClipError, check_length, gsm};
 use crate::clip::SAMPLE_RATE;
 use crate::g711::{self, Law};
 use crate::g722;
@@ -14,6 +14,7 @@ const CHUNK_BYTES: usize = 8_192;
 pub(super) enum RawEncoding {
     G711(Law),
     G722,
+    Gsm,
     /// Signed 16-bit little-endian PCM at this sample rate.
     Linear(u32),
 }
@@ -25,6 +26,7 @@ impl RawEncoding {
             "ulaw" | "ul" | "ulw" | "mu" | "pcm" => Self::G711(Law::Mu),
             "alaw" | "al" | "alw" => Self::G711(Law::A),
             "g722" => Self::G722,
+            "gsm" => Self::Gsm,
             "sln" | "slin" => Self::Linear(8_000),
             "sln12" => Self::Linear(12_000),
             "sln16" => Self::Linear(16_000),
@@ -54,6 +56,7 @@ impl RawEncoding {
                 }
                 Ok(mono.finish())
             }
+            Self::Gsm => gsm::decode_raw(bytes),
             Self::Linear(rate) => {
                 check_length(bytes.len() / 2, rate)?;
                 let mut mono = Resampler::new(rate);

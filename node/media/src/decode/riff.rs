@@ -10,7 +10,7 @@ use symphonia::core::io::ReadOnlySource;
 
 use super::detect::Container;
 use super::raw::RawEncoding;
-use super::{ClipError, check_length, check_rate, damaged_error, decode_container};
+use super::{ClipError, check_length, check_rate, damaged_error, decode_container, gsm};
 use crate::clip::SAMPLE_RATE;
 use crate::g711::Law;
 use crate::limits;
@@ -21,6 +21,7 @@ const FLOAT: u16 = 3;
 const A_LAW: u16 = 6;
 const MU_LAW: u16 = 7;
 const IMA_ADPCM: u16 = 0x11;
+const GSM: u16 = 0x31;
 const EXTENSIBLE: u16 = 0xfffe;
 
 /// The `fmt ` and `data` chunks of a WAV file.
@@ -85,6 +86,7 @@ impl<'a> Riff<'a> {
         let is_adpcm = match (self.tag(), bits) {
             (MS_ADPCM | IMA_ADPCM, 4) => true,
             (PCM, 8 | 16 | 24 | 32) | (FLOAT, 32 | 64) | (A_LAW | MU_LAW, 8) => false,
+            (GSM, _) if channels == 1 => return gsm::decode_wav49(self.samples, rate),
             (tag, _) => return Err(unsupported_codec(tag, bits)),
         };
         check_rate(rate)?;
@@ -157,7 +159,7 @@ fn unsupported_codec(tag: u16, bits: usize) -> ClipError {
         0x10 | 0x17 => "OKI ADPCM".to_owned(),
         0x20 => "Yamaha ADPCM".to_owned(),
         0x22 => "TrueSpeech".to_owned(),
-        0x31 => "GSM 06.10 (WAV49)".to_owned(),
+        GSM => "multichannel GSM 06.10".to_owned(),
         0x40 | 0x45 | 0x64 => "G.726".to_owned(),
         0x50 => "MP2".to_owned(),
         0x55 => "MP3".to_owned(),

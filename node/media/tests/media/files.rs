@@ -1,5 +1,6 @@
 //! Audio file formats. Each file in `sounds` is one second of 500 Hz, encoded by FFmpeg 5.1: MP3 and
 //! AAC in 44.1 kHz stereo, Vorbis at 22.05 kHz, FLAC and G.722 at 16 kHz, AIFF, ALAC and ADPCM at 8 kHz.
+//! SoX 14.4 encoded the GSM files, and decoded `tone.gsm` to `tone-gsm.sln`.
 
 use std::f64::consts::TAU;
 
@@ -59,6 +60,25 @@ fn adpcm_aiff_m4a_and_g722_keep_pitch_and_duration() {
         );
         let share = share(&clip.pcm()[400..7_600]);
         assert!(share > 0.95, "{name}: {share}");
+    }
+}
+
+#[test]
+fn gsm_and_wav49_decode_exactly_as_sox_does() {
+    let expected =
+        Clip::from_named_file("a.sln", include_bytes!("../sounds/tone-gsm.sln")).expect("valid");
+    let raw = include_bytes!("../sounds/tone.gsm").as_slice();
+    let padded = include_bytes!("../sounds/tone.wav49").as_slice();
+    let mut unpadded = padded[..60 + 25 * 65].to_vec();
+    unpadded[56..60].copy_from_slice(&(25_u32 * 65).to_le_bytes());
+    for (name, bytes) in [
+        ("a.gsm", raw),
+        ("a.GSM", raw),
+        ("a.wav49", padded),
+        ("a.WAV", &unpadded),
+    ] {
+        let clip = Clip::from_named_file(name, bytes).expect(name);
+        assert!(clip.pcm() == expected.pcm(), "{name}");
     }
 }
 
