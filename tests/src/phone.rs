@@ -278,6 +278,22 @@ impl Call {
         self.reinvite("sendrecv")
     }
 
+    /// Continues the call at the address of `phone`, as after a network change, without any signalling.
+    #[must_use]
+    pub fn roam_to(self, phone: &Phone) -> Self {
+        phone.core.adopt(&self.core, &self.call_id);
+        Self {
+            core: Arc::clone(&phone.core),
+            call_id: self.call_id,
+        }
+    }
+
+    /// Sends an UPDATE without SDP. Returns the status.
+    pub fn update(&self) -> Option<u16> {
+        let (request, server) = self.core.in_dialog(&self.call_id, "UPDATE")?;
+        self.core.exchange(request, server, ANSWER_MAX)?.status()
+    }
+
     /// Asks for fax in the place of sound (ITU-T T.38). Returns the status of the re-INVITE.
     pub fn offer_fax(&self) -> Option<u16> {
         self.change(|| self.core.offer_fax(&self.call_id))

@@ -7,7 +7,7 @@
 //!
 //! There are two exceptions: the address from the SDP replaces a source that was merely learnt,
 //! and a phone whose NAT gives it another port is followed (same host, many packets in a row and
-//! none from the old port).
+//! none from the old port). After its signalling has moved to another host, it is followed there likewise.
 //!
 //! A browser proves by checks where it is (ICE). Then these decide, and nothing else.
 
@@ -25,6 +25,8 @@ pub(crate) struct RtpLatch {
     described: Option<SocketAddr>,
     /// The host that the leg's signalling comes from.
     signalling: Option<IpAddr>,
+    /// The host that signalling has left. Audio may stay there, as behind a dual-WAN router.
+    former: Option<IpAddr>,
     reach: AllowedHosts,
     pinned: Option<SocketAddr>,
     /// The last host that has sent audio, or a report about ours: it knows of the call.
@@ -55,6 +57,7 @@ impl RtpLatch {
         Self {
             described: None,
             signalling: None,
+            former: None,
             reach: AllowedHosts::Unconfirmed,
             pinned: None,
             known: None,
@@ -83,7 +86,11 @@ impl RtpLatch {
     /// An SDP without an address (`c=0.0.0.0`, the hold of RFC 2543) changes nothing: the phone
     /// may send music meanwhile, and later continues at its old address.
     pub(crate) fn apply_sdp(&mut self, media: &LegMedia) -> bool {
-        self.signalling = media.signalling.map(|ip| ip.to_canonical());
+        let signalling = media.signalling.map(|ip| ip.to_canonical());
+        if signalling != self.signalling {
+            self.former = self.pinned.map(|source| source.ip());
+        }
+        self.signalling = signalling;
         self.reach = media.reach;
         if self.is_proved {
             return false;
@@ -97,6 +104,7 @@ impl RtpLatch {
         let barred = self.pinned.is_some_and(|source| !self.allows(source));
         if moved || barred {
             self.pinned = None;
+            self.former = None;
             self.candidate = None;
         }
         moved || barred
@@ -123,7 +131,9 @@ impl RtpLatch {
             return self.pin(source);
         }
         let (needed, until_then) = match self.pinned {
-            Some(pinned) if pinned.ip() != source.ip() => return LatchVerdict::Foreign,
+            Some(pinned) if pinned.ip() != source.ip() && self.former.is_none() => {
+                return LatchVerdict::Foreign;
+            }
             Some(_) => (limits::MOVED_PORT_PACKETS, LatchVerdict::Foreign),
             None => (latch_packets, LatchVerdict::Wait),
         };
@@ -198,12 +208,14 @@ impl RtpLatch {
     fn hosts(&self) -> impl Iterator<Item = IpAddr> {
         let counts = matches!(self.reach, AllowedHosts::Described | AllowedHosts::Claimed);
         let described = self.described.filter(|_| counts);
-        [self.signalling, described.map(|known| known.ip())]
+        let former = self.former.filter(|_| counts);
+        [self.signalling, former, described.map(|known| known.ip())]
             .into_iter()
             .flatten()
     }
 
     fn pin(&mut self, source: SocketAddr) -> LatchVerdict {
+        self.former.take_if(|host| *host != source.ip());
         self.pinned = Some(source);
         self.known = Some(source.ip());
         self.candidate = None;
@@ -364,6 +376,23 @@ mod tests {
         assert_eq!(judge(&mut pin, at(1, 2), many - 1), LatchVerdict::Foreign);
         assert_eq!(judge(&mut pin, at(1, 2), 1), LatchVerdict::Pinned);
         assert_eq!(pin.target(), Some(at(1, 2)));
+    }
+
+    #[test]
+    fn audio_follows_signalling_once_it_leaves_the_old_host() {
+        for described in [at(1, 1), at(9, 1)] {
+            let mut pin = pin(described, AllowedHosts::Claimed);
+            judge(&mut pin, at(1, 1), LATCH);
+            pin.apply_sdp(&LegMedia {
+                signalling: Some(at(2, 0).ip()),
+                ..media(described, AllowedHosts::Claimed)
+            });
+            let many = limits::MOVED_PORT_PACKETS;
+            assert_eq!(judge(&mut pin, at(1, 1), 1), LatchVerdict::Accept);
+            assert_eq!(judge(&mut pin, at(66, 1), many), LatchVerdict::Foreign);
+            assert_eq!(judge(&mut pin, at(2, 7), many), LatchVerdict::Pinned);
+            assert_eq!(judge(&mut pin, at(1, 2), many), LatchVerdict::Foreign);
+        }
     }
 
     #[test]

@@ -28,6 +28,7 @@ mod renegotiation;
 mod replay;
 mod rerouting;
 mod resume;
+mod roaming;
 mod screen_pop;
 pub(super) mod srtp;
 mod tcp_fallback;
@@ -69,6 +70,7 @@ pub(super) use self::outgoing::{flows_to, is_trunk_host, route_set, to_sip_flow}
 pub use self::prewarm::run_prewarm;
 pub(super) use self::renegotiation::probe_dialog;
 pub use self::rerouting::watch_relayed_legs;
+pub use self::roaming::watch_roaming;
 pub use self::srtp::watch_decrypt_failures;
 use super::Shared;
 use crate::audio::allowed_hosts::{FarEnd, ReturnRoutability};
@@ -182,6 +184,7 @@ pub(super) struct LegEntry {
     questioned: Option<(Instant, Vec<String>)>,
     /// The far end has answered an OPTIONS as if it did not know the call.
     denies: bool,
+    roaming: roaming::Roaming,
 }
 
 impl LegTable {
@@ -328,6 +331,7 @@ impl LegEntry {
             doubted: false,
             questioned: None,
             denies: false,
+            roaming: roaming::Roaming::default(),
         }
     }
 

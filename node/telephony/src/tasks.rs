@@ -60,6 +60,7 @@ pub(crate) fn start(shared: &Arc<Shared>, wakes: &WakeHub, name_servers: Vec<Soc
     shared.spawn("rtp-timeout", rtp_timeout::run);
     shared.spawn("caller-probes", legs::watch_callers);
     shared.spawn("dialog-rerouting", legs::watch_relayed_legs);
+    shared.spawn("phone-roaming", legs::watch_roaming);
     shared.spawn("failover-preparation", legs::run_prewarm);
     shared.spawn("srtp-keys", legs::watch_decrypt_failures);
     shared.spawn("media-load", overload::run);

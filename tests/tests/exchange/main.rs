@@ -110,6 +110,7 @@ mod renewal;
 mod repair;
 mod reports;
 mod reviews;
+mod roaming;
 mod scheduled_reports;
 mod secure_trunks;
 mod setup;

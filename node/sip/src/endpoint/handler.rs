@@ -96,6 +96,13 @@ pub trait Handler: Send + Sync + 'static {
         None
     }
 
+    /// True if the peer of a leg has authenticated, so that its address is not its identity and may change mid-call.
+    /// Called without locks.
+    fn may_roam(&self, token: LegToken) -> bool {
+        let _ = token;
+        false
+    }
+
     /// Sends bytes from an address that is not bound on this node. Returns true when they were
     /// (or will be) passed to the node that holds the address, which uses `Endpoint::send_raw`.
     fn send_via(&self, flow: Flow, bytes: Bytes) -> bool {

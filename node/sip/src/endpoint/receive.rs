@@ -2,6 +2,7 @@
 
 use super::EndpointCore;
 use super::handler::{IncomingInvite, IncomingRequest, retry_after};
+use crate::leg::RequestSource;
 use crate::limits;
 use crate::message::{
     self, BodyContent, HeaderName, Message, Method, Request, Response, Scheme, response_to,
@@ -276,11 +277,13 @@ impl EndpointCore {
         if request.method == Method::Invite {
             self.table.attach_leg(key, token);
         }
-        let mut machine = cell.machine.lock();
-        if !arrived.injected {
-            machine.update_flow(arrived.flow, request);
-        }
-        machine.on_request(self, key, request);
+        let is_new_flow = cell.machine.lock().flow_in_use() != Some(arrived.flow);
+        let source = RequestSource {
+            flow: arrived.flow,
+            is_relayed: arrived.injected,
+            may_roam: is_new_flow && self.handler.may_roam(token),
+        };
+        cell.machine.lock().on_request(self, key, request, source);
     }
 
     fn on_new_request(&self, key: TransactionKey, request: Arc<Request>, arrived: &Arrived<'_>) {

@@ -9,10 +9,10 @@ use bytes::Bytes;
 
 use super::{Endpoint, EndpointCore};
 use crate::limits;
-use crate::message::{self, Message, Method};
+use crate::message::{self, HeaderName, Message, Method, Request};
 use crate::stats::DropReason;
 use crate::timer::TimerEvent;
-use crate::transaction::{SendClass, TransactionIo};
+use crate::transaction::{SendClass, TransactionIo, TransactionKey};
 use crate::transport::{Flow, SendStatus, TransportHandler};
 
 /// Until when this node may send, and the messages that wait because that time has passed.
@@ -49,6 +49,32 @@ impl Endpoint {
 }
 
 impl EndpointCore {
+    pub(crate) fn retain_flow(&self, flow: &Flow, lasts: Duration) {
+        self.transport.retain_flow(flow, lasts);
+    }
+
+    pub(crate) fn is_pending(&self, key: &TransactionKey) -> bool {
+        self.table.is_pending(key)
+    }
+
+    /// Resends a pending request over another flow. It keeps its branch, so a peer that has it sees a retransmission.
+    pub(crate) fn resend(
+        &self,
+        key: &TransactionKey,
+        flow: Flow,
+        retarget: impl FnOnce(&mut Request),
+    ) {
+        let Some(mut request) = self.table.request(key) else {
+            return;
+        };
+        let via = request.headers.via_ref();
+        let branch = via.and_then(|via| via.branch().map(str::to_owned));
+        retarget(&mut request);
+        request.headers.remove(&HeaderName::Via);
+        self.put_via(&mut request, &branch.unwrap_or_default(), &flow);
+        self.table.resend(self, key, request, flow);
+    }
+
     /// Drops the messages that wait for a lease.
     pub(super) fn drop_held(&self) {
         for _ in std::mem::take(&mut self.lease.lock().held) {

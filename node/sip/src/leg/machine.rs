@@ -5,6 +5,7 @@ use super::info::InfoQueue;
 use super::refer::Refer;
 use super::reliable::{EarlyDialog, ReliableProvisionals};
 use super::reminder::OkProbe;
+use super::roaming::RequestSource;
 use super::uac::UacInvite;
 use super::uas::UasInvite;
 use super::update::{PendingOffer, UpdatePurpose};
@@ -83,6 +84,8 @@ pub(crate) struct LegMachine {
     pub(super) sdp_before: Option<(Option<String>, u64)>,
     pub(super) end_cause: Option<u16>,
     pub(super) requests_open: usize,
+    /// Our in-dialog requests that may still lack a final response.
+    pub(super) in_flight: Vec<TransactionKey>,
     pub(super) infos: InfoQueue,
     /// The peer's BYE with our 200 to it, which waits until the end of the leg is committed.
     held_bye: Option<(TransactionKey, Response)>,
@@ -136,6 +139,7 @@ impl LegMachine {
             sdp_before: None,
             end_cause: None,
             requests_open: 0,
+            in_flight: Vec::new(),
             infos: InfoQueue::default(),
             held_bye: None,
             bye_delivery: None,
@@ -307,6 +311,7 @@ impl LegMachine {
             core.stamp_via(&mut request, self.token, &flow)
         };
         let key = TransactionKey::for_client(&branch, &request.method);
+        self.track_request(core, &key);
         let owner = ClientOwner::Leg(self.token);
         let cseq = request.headers.cseq();
         if core.send_request(&key, request, flow, owner).is_err()
@@ -405,25 +410,13 @@ impl LegMachine {
         }
     }
 
-    /// The peer sent a request over this flow. If both flows are connections, use the new one from now
-    /// on: after a reconnect the peer's Contact may name its old connection. A leg whose signalling is
-    /// encrypted stays so.
-    pub(crate) fn update_flow(&mut self, flow: Flow, request: &Request) {
-        let both_connected = [flow, self.dialog.flow]
-            .iter()
-            .all(|flow| flow.protocol.is_reliable());
-        let is_as_secure = flow.protocol.is_secure() || !self.dialog.flow.protocol.is_secure();
-        if both_connected && is_as_secure && self.is_from_peer(request) {
-            self.dialog.flow = flow;
-        }
-    }
-
     /// Handles a request inside the dialog (not ACK, not CANCEL).
     pub(crate) fn on_request(
         &mut self,
         core: &EndpointCore,
         key: &TransactionKey,
         request: &Arc<Request>,
+        source: RequestSource,
     ) {
         let number = request.headers.cseq().map_or(0, |cseq| cseq.number);
         if !self.is_from_peer(request) {
@@ -447,6 +440,7 @@ impl LegMachine {
         if self.check_cseq(request, number) == CSeqOrder::Old {
             return core.respond(key, &response_to(request, 500, "CSeq Out Of Order", None));
         }
+        self.follow_source(core, source, request);
         self.report_early_media(&request.headers);
         match request.method {
             Method::Bye => self.on_bye(core, key, request),

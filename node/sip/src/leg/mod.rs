@@ -21,12 +21,14 @@ mod refer;
 mod reinvite;
 mod reliable;
 mod reminder;
+mod roaming;
 mod session;
 mod uac;
 mod uas;
 mod update;
 
 pub(crate) use machine::{LegCell, LegMachine};
+pub(crate) use roaming::RequestSource;
 pub use uac::InviteSpec;
 
 pub use self::early_media::early_media_supported;
@@ -133,6 +135,8 @@ pub enum LegEvent {
         /// peer meanwhile. A new offer may then follow.
         status: u16,
     },
+    /// The peer has a new address or transport. Precedes the event of the request that showed it.
+    Moved,
     /// An INFO request; it was answered 200.
     Info {
         /// Content-Type.
@@ -421,6 +425,14 @@ impl Leg {
             let sent = machine.reinvite(core, Some(sdp));
             sent.inspect_err(|_| machine.dialog.flow = before)
         })
+    }
+
+    /// Continues the dialog at the peer's new address, and resends unanswered requests there. `Moved` follows.
+    ///
+    /// # Errors
+    /// [`LegError`] outside a confirmed dialog, behind a proxy, or if the flow is less secure or in another address family.
+    pub fn move_to(&self, flow: Flow, target: Uri) -> Result<(), LegError> {
+        self.with(|machine, core| machine.move_to(core, flow, target))
     }
 
     /// Checks whether the peer still knows the dialog, by an early session refresh (RFC 4028

@@ -243,6 +243,7 @@ impl LegMachine {
         if let Some(calling) = &mut self.calling {
             calling.request = Some(request.clone());
         }
+        self.track_request(core, &key);
         let owner = ClientOwner::Leg(self.token);
         if core.send_request(&key, request, flow, owner).is_err() {
             self.on_invite_timeout(core);

@@ -96,18 +96,37 @@ impl ClientTx {
         times: &Intervals,
         key: &TransactionKey,
     ) {
+        self.transmit(wire, times, key);
+        wire.arm(
+            times.transaction_timeout(),
+            TimerEvent::Client(key.clone(), TransactionTimer::GiveUp),
+        );
+    }
+
+    /// Continues over another flow. The timeout keeps running.
+    pub(super) fn resend(
+        &mut self,
+        wire: &dyn TransactionIo,
+        times: &Intervals,
+        key: &TransactionKey,
+        request: Request,
+        flow: Flow,
+    ) {
+        self.bytes = request.to_bytes();
+        (self.request, self.flow) = (request, flow);
+        self.transmit(wire, times, key);
+    }
+
+    /// Sends the request, and starts the retransmission timer unless it is running.
+    fn transmit(&mut self, wire: &dyn TransactionIo, times: &Intervals, key: &TransactionKey) {
         wire.send(&self.flow, &self.bytes, SendClass::Ordinary);
-        if !wire.is_reliable(&self.flow) {
+        if self.interval.is_zero() && !wire.is_reliable(&self.flow) {
             self.interval = times.t1;
             wire.arm(
                 self.interval,
                 TimerEvent::Client(key.clone(), TransactionTimer::Retransmit),
             );
         }
-        wire.arm(
-            times.transaction_timeout(),
-            TimerEvent::Client(key.clone(), TransactionTimer::GiveUp),
-        );
     }
 
     pub(super) fn on_response(

@@ -360,6 +360,24 @@ impl TransactionTable {
         Ok(())
     }
 
+    /// Moves a client transaction to another flow, if it is still pending.
+    pub(crate) fn resend(
+        &self,
+        wire: &dyn TransactionIo,
+        key: &TransactionKey,
+        request: Request,
+        flow: Flow,
+    ) {
+        let mut shard = self.shard(key).lock();
+        if let Some(client) = shard
+            .clients
+            .get_mut(key)
+            .filter(|client| client.is_pending())
+        {
+            client.resend(wire, &self.times, key, request, flow);
+        }
+    }
+
     /// Stops retransmitting a request. Its responses are still delivered.
     pub(crate) fn stop_retransmitting(&self, key: &TransactionKey) {
         if let Some(client) = self.shard(key).lock().clients.get_mut(key) {

@@ -60,6 +60,9 @@ pub struct Queue(pub UnboundedSender<Seen>, pub bool);
 /// The present flows of registered phones, by the leg whose far end the phone is.
 pub static REGISTERED: std::sync::Mutex<Vec<(LegToken, Flow)>> = std::sync::Mutex::new(Vec::new());
 
+/// Legs whose peers may change their address.
+pub static ROAMING: std::sync::Mutex<Vec<LegToken>> = std::sync::Mutex::new(Vec::new());
+
 /// Call-IDs of callers whose calls are about to be taken over.
 pub static AWAITED: std::sync::Mutex<Vec<String>> = std::sync::Mutex::new(Vec::new());
 
@@ -100,6 +103,10 @@ impl Handler for Queue {
             own.map(|(_, flow)| *flow).collect()
         };
         Some(Arc::new(own))
+    }
+
+    fn may_roam(&self, token: LegToken) -> bool {
+        ROAMING.lock().unwrap().contains(&token)
     }
 
     fn send_via(&self, flow: Flow, bytes: Bytes) -> bool {

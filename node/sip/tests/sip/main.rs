@@ -13,6 +13,7 @@ mod parser;
 mod phone;
 mod refer;
 mod reliable;
+mod roaming;
 mod secure;
 mod sipp;
 mod tolerance;

@@ -14,7 +14,7 @@ fn described(lines: &str, version: u32) -> String {
 }
 
 /// A call from the script that is up. The lines are those of its INVITE. Returns the 200 too.
-async fn up(us: &Side, script: &Script, lines: &str) -> (Leg, Events, Response) {
+pub async fn up(us: &Side, script: &Script, lines: &str) -> (Leg, Events, Response) {
     let invite = script.text("INVITE", 1, "a", "", &described(lines, 1));
     script.send(invite, us.address).await;
     let (leg, mut events) = us.incoming().await;

@@ -18,7 +18,7 @@ use super::super::Shared;
 use super::{
     LegEntry, accept_sdp, answered, audio_status, declined, early_media, end_sip, ended, fax,
     on_actor_started, outgoing, redirect, refer, renegotiation, renewed, report_event, resume,
-    srtp,
+    roaming, srtp,
 };
 use crate::audio::allowed_hosts::ReturnRoutability;
 use crate::signalling::late_notice;
@@ -29,6 +29,12 @@ use crate::trunk::{missing_ack, rejections, responses};
 pub async fn run(shared: Arc<Shared>, mut reports: Inbox<mpsc::UnboundedReceiver<QueuedLegEvent>>) {
     while let Some(report) = reports.recv().await {
         know_sip(&shared, report.leg, report.token);
+        if matches!(
+            report.event,
+            SipEvent::Answered { .. } | SipEvent::Acked { .. }
+        ) {
+            roaming::follow_registration(&shared, report.leg);
+        }
         take(&shared, report.leg, report.event);
     }
 }
@@ -178,6 +184,7 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
             };
             report_event(shared, leg, ended(cause));
         }
+        SipEvent::Moved => roaming::on_moved(shared, leg),
         SipEvent::Reinvited { sdp } => renegotiation::on_offer(shared, leg, sdp.as_deref()),
         SipEvent::EarlyOffer { sdp } => renegotiation::on_early_offer(shared, leg, &sdp),
         SipEvent::Referred {

@@ -90,6 +90,11 @@ impl Handler for SipHandler {
         bindings::flow_resolver(self.of(token), peer_relay::leg_of(token))
     }
 
+    fn may_roam(&self, token: LegToken) -> bool {
+        let legs = &self.of(token).legs;
+        legs.with_entry(peer_relay::leg_of(token), |entry| entry.may_roam()) == Some(true)
+    }
+
     fn tls_server_at(&self, remote: SocketAddr) -> Option<TlsServer> {
         tls::server_at(&self.shared, remote)
     }

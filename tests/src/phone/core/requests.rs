@@ -22,7 +22,10 @@ impl Core {
     ) -> Option<Message> {
         let uri = format!("sip:{}", self.host(server));
         let mut request = self.request("REGISTER", &uri, server);
-        request.headers.retain(|(name, _)| name != "Contact");
+        let is_given = |name: &str| headers.iter().any(|(given, _)| *given == name);
+        request
+            .headers
+            .retain(|(name, _)| name != "Contact" && !is_given(name));
         for (name, value) in headers {
             request = request.with(name, *value);
         }
@@ -102,6 +105,21 @@ impl Core {
         if let Some(record) = self.lock().calls.get_mut(call_id) {
             record.audio = self.audio_at(host);
         }
+    }
+
+    /// Takes a dialog from another phone, and sends its audio from here.
+    pub fn adopt(&self, from: &Self, call_id: &str) {
+        let mut record = {
+            let mut old = from.lock();
+            old.order.retain(|id| id != call_id);
+            old.calls.remove(call_id).expect("calls are kept")
+        };
+        record.audio.set_remote(None);
+        record.audio = self.audio_at(self.local.ip());
+        record.connect_audio();
+        let mut state = self.lock();
+        state.order.push(call_id.to_owned());
+        state.calls.insert(call_id.to_owned(), record);
     }
 
     /// The phone has the calls of hundreds of phones, so it needs room for as many messages at once.

@@ -1,0 +1,234 @@
+//! Phones that change their address during a call.
+//!
+//! The SIP leg follows in-dialog requests by itself. This module follows a phone that only re-registers, and carries
+//! either kind of move into the RTP latch and the checkpoint.
+//!
+//! A phone is recognised by the Call-ID of its registration, which it keeps until it restarts (RFC 3261 §10.2.4). Its
+//! extension, Contact and even `+sip.instance` may be shared with another phone.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use strowger_cluster::beat;
+use strowger_core::ids::LegId;
+use strowger_core::pbx::registration::Binding;
+use strowger_sip::message::Uri;
+use strowger_sip::transport::Flow;
+use tracing::debug;
+
+use super::{LegEntry, log_leg_error, report_event, to_sip_flow};
+use crate::Shared;
+use crate::audio::allowed_hosts::FarEndTrust;
+use crate::registrar::bindings;
+
+/// Registrations are polled, because any node may commit them. Also the shortest time between the checkpoints of two
+/// moves, so that a flapping phone cannot fill the log.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// What a leg needs in order to follow its phone.
+#[derive(Default)]
+pub(super) struct Roaming {
+    registration: Option<Registration>,
+    needs_checkpoint: bool,
+    checkpointed_at: Option<Instant>,
+}
+
+/// The phone's registration while its dialog was at `remote`.
+#[derive(Clone)]
+struct Registration {
+    call_id: String,
+    cseq: u32,
+    remote: SocketAddr,
+}
+
+impl LegEntry {
+    /// Trunks, static devices and guests are identified by their address, so they may not change it.
+    pub(crate) fn may_roam(&self) -> bool {
+        self.far.proof == FarEndTrust::Digest && !self.ended
+    }
+}
+
+/// Follows re-registrations, and commits the checkpoints that were deferred.
+pub async fn watch_roaming(shared: Arc<Shared>) {
+    let mut every = beat::aligned_interval(INTERVAL);
+    loop {
+        shared.legs.wait_non_empty().await;
+        every.tick().await;
+        let phones: Vec<LegId> = {
+            let legs = shared.legs.legs.lock();
+            let phones = legs
+                .iter()
+                .filter(|(_, entry)| entry.answered && entry.may_roam());
+            phones.map(|(leg, _)| *leg).collect()
+        };
+        for leg in phones {
+            follow_registration(&shared, leg);
+            checkpoint_move(&shared, leg);
+        }
+    }
+}
+
+pub(super) fn on_moved(shared: &Shared, leg: LegId) {
+    debug!(%leg, "phone changed its address");
+    shared.legs.with_entry(leg, |entry| {
+        entry.update_routability(entry.far.contact, &shared.engine);
+        entry.roaming.needs_checkpoint = true;
+    });
+    checkpoint_move(shared, leg);
+    follow_registration(shared, leg);
+}
+
+/// Notes under which registration the leg's phone runs, and moves the dialog if that was refreshed from elsewhere.
+pub(super) fn follow_registration(shared: &Shared, leg: LegId) -> Option<()> {
+    let (call, sip, mut known) = shared.legs.with_entry(leg, |entry| {
+        let sip = entry.sip.clone().filter(|_| entry.may_roam())?;
+        Some((entry.call, sip, entry.roaming.registration.clone()))
+    })??;
+    let flow = sip.flow()?;
+    let moved = {
+        let state = shared.state.read();
+        let phone = bindings::leg_extension(&state, state.calls.get(&call)?, leg)?;
+        let row = state.registrations.get(&phone)?;
+        moved_binding(&mut known, &row.bindings, flow).cloned()
+    };
+    shared
+        .legs
+        .with_entry(leg, |entry| entry.roaming.registration = known);
+    if let Some(binding) = moved {
+        let target = Uri::parse(&binding.contact)?;
+        log_leg_error(leg, sip.move_to(to_sip_flow(&binding.flow), target));
+    }
+    Some(())
+}
+
+/// Updates `known`, and returns the binding to which the phone at `flow` has moved since the last update.
+fn moved_binding<'b>(
+    known: &mut Option<Registration>,
+    bindings: &'b [Binding],
+    flow: Flow,
+) -> Option<&'b Binding> {
+    // Registering at a backup server as well is no move.
+    let direct = bindings
+        .iter()
+        .filter(|one| one.flow.local.ip() == flow.local.ip() && one.flow.path.is_empty());
+    let is_here = |one: &&Binding| {
+        one.flow.remote == flow.remote && to_sip_flow(&one.flow).protocol == flow.protocol
+    };
+    let latest = |call_id: &str| {
+        let own = direct.clone().filter(|one| one.call_id == call_id);
+        own.max_by_key(|one| (one.cseq, is_here(one)))
+    };
+    known.take_if(|known| known.remote != flow.remote);
+    if let Some(known) = known.as_mut()
+        && let Some(binding) =
+            latest(&known.call_id).filter(|one| one.cseq > known.cseq && !is_here(one))
+    {
+        known.cseq = binding.cseq;
+        return Some(binding);
+    }
+    let here = direct
+        .clone()
+        .filter(is_here)
+        .max_by_key(|one| one.seen_at)?;
+    *known = Some(Registration {
+        call_id: here.call_id.clone(),
+        cseq: latest(&here.call_id)?.cseq,
+        remote: flow.remote,
+    });
+    None
+}
+
+fn checkpoint_move(shared: &Shared, leg: LegId) {
+    let event = shared.legs.with_entry(leg, |entry| {
+        let roaming = &entry.roaming;
+        let is_due = roaming.needs_checkpoint
+            && roaming
+                .checkpointed_at
+                .is_none_or(|at| at.elapsed() >= INTERVAL);
+        if !is_due || !entry.is_negotiated() || entry.moved_at.is_some() {
+            return None;
+        }
+        // The stored INVITE names the old address.
+        entry.kept = None;
+        let event = entry.checkpoint_event(&shared.vault)?;
+        entry.roaming.needs_checkpoint = false;
+        entry.roaming.checkpointed_at = Some(Instant::now());
+        Some(event)
+    });
+    if let Some(event) = event.flatten() {
+        report_event(shared, leg, event);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::call::{FlowRef, Transport};
+    use strowger_core::ids::NodeId;
+    use strowger_core::time::TimeMs;
+
+    use super::*;
+
+    fn binding(host: u8, call_id: &str, cseq: u32) -> Binding {
+        Binding {
+            contact: "sip:1001@192.168.1.5".into(),
+            flow: FlowRef {
+                transport: Transport::Udp,
+                local: ([192, 0, 2, 1], 5060).into(),
+                remote: ([198, 51, 100, host], 5060).into(),
+                connection: None,
+                node: NodeId(1),
+                path: Vec::new(),
+            },
+            call_id: call_id.into(),
+            cseq,
+            expires_at: TimeMs::default(),
+            q: 1_000,
+            instance: None,
+            seen_at: TimeMs::default(),
+            is_silent: false,
+            server: None,
+            token: None,
+        }
+    }
+
+    #[test]
+    fn only_a_later_register_of_the_same_phone_moves_its_call() {
+        let here = binding(1, "a", 5);
+        let mut backup = binding(2, "a", 8);
+        backup.flow.local = ([192, 0, 2, 2], 5060).into();
+        let before = [here.clone(), binding(3, "a", 7)];
+        for (case, after, moves) in [
+            ("replaced", vec![binding(2, "a", 8)], true),
+            ("added", vec![here.clone(), binding(2, "a", 8)], true),
+            ("older than the call", before.to_vec(), false),
+            ("refreshed", vec![binding(1, "a", 8)], false),
+            ("second phone", vec![binding(2, "b", 8)], false),
+            ("backup server", vec![here.clone(), backup], false),
+        ] {
+            let (mut known, flow) = (None, to_sip_flow(&here.flow));
+            assert_eq!(moved_binding(&mut known, &before, flow), None);
+            assert_eq!(
+                moved_binding(&mut known, &after, flow),
+                after.last().filter(|_| moves),
+                "{case}"
+            );
+        }
+    }
+
+    #[test]
+    fn refresh_from_the_old_address_does_not_undo_a_move() {
+        let (old, new) = (binding(1, "a", 5), binding(2, "a", 5));
+        let mut known = None;
+        moved_binding(
+            &mut known,
+            std::slice::from_ref(&old),
+            to_sip_flow(&old.flow),
+        );
+        let refreshed = [binding(1, "a", 6)];
+        assert_eq!(
+            moved_binding(&mut known, &refreshed, to_sip_flow(&new.flow)),
+            None
+        );
+    }
+}
