@@ -593,8 +593,11 @@ pub const MAILBOX_DAYS: u32 = 30;
 /// How long a message in a mailbox may last, ms. Then it is taken as it is.
 pub const MESSAGE_MS_MAX: u64 = 300_000;
 
-/// How long it must last, ms. Many callers hang up behind the tone without a word.
+/// The shortest greeting, and the shortest message below level 3, which has no screening.
 pub const MESSAGE_MS_MIN: u64 = 2_000;
+
+/// The shortest message that is screened for speech. Anything shorter cannot hold a word.
+pub const SCREENED_MS_MIN: u64 = 300;
 
 /// A caller who leaves a message and says nothing for so long has finished, ms.
 pub const MESSAGE_SILENCE_MS: u64 = 10_000;

@@ -145,6 +145,12 @@ impl CallState {
 
     /// A caller has typed secret digits. Nothing of them leaves this node, except to the place that the site names.
     fn check_secret(&mut self, digits: &SecretDigits, myself: &ActorRef<CallMessage>) {
+        if let Some((ExpectedInput::Pin(entry), asked)) = self.expects().zip(self.prompted.asked) {
+            self.observed.answering = Some(asked.prompt);
+            return self
+                .outbox
+                .push(entry.observation(asked.leg, asked.prompt, digits));
+        }
         let Some(ExpectedInput::Secret(asked)) = self.expects() else {
             // The site has changed just now, and does not know the question any more.
             return self.propose_answer(MenuAnswer::Code { is_right: false });

@@ -358,13 +358,13 @@ shapes! {
         csv ["url" "expires_at"];
     /// A mailbox.
     MAILBOX: ["MAILBOX" "name", "TYPE" "of", "NEW" "new", "OLD" "heard", "NO AUDIO" "lost",
-        "GREETING" "greeting"],
-        csv ["name" "of" "new" "heard" "greeting" "lost"],
+        "GREETING" "greeting", "BUSY" "busy_greeting", "TEMPORARY" "temporary_greeting", "OWN PIN" "pin_changed"],
+        csv ["name" "of" "new" "heard" "greeting" "lost" "busy_greeting" "temporary_greeting" "pin_changed"],
         sort_aliases ["OF" "of", "HEARD" "heard", "NO SOUND" "lost"];
     /// A message in a mailbox.
     MESSAGE: ["RECEIVED" "left_at", "FROM" "from", "LENGTH" "length_ms", "PLAYED" "heard_at",
-        "NO AUDIO" "lost", "MESSAGE" "id"],
-        csv ["id" "mailbox" "from" "to" "customer" "call" "left_at" "length_ms" "heard_at" "lost"];
+        "KEPT" "kept", "NO AUDIO" "lost", "MESSAGE" "id"],
+        csv ["id" "mailbox" "from" "to" "customer" "call" "left_at" "length_ms" "heard_at" "lost" "kept"];
     /// An export of records.
     EXPORTED: ["FILE" "file", "RECORDS" "records", "TIME ZONE" "timezone"],
         csv ["file" "records" "timezone"];

@@ -85,6 +85,8 @@ tables! {
     Breaker = 47, "breaker";
     /// The caller blocklist.
     Blocklist = 16, "blocklist";
+    /// Voicemail PINs that were set by phone.
+    VoicemailPin = 42, "voicemail_pin";
     /// Active outage notices.
     Outage = 17, "outage";
     /// The status of targets.

@@ -21,6 +21,15 @@ pub struct Mailbox {
     /// message.
     #[serde(default)]
     pub greeting: Option<String>,
+    /// The recorded busy greeting.
+    #[serde(default)]
+    pub busy_greeting: Option<String>,
+    /// The recorded temporary greeting, which overrides the others.
+    #[serde(default)]
+    pub temporary_greeting: Option<String>,
+    /// True if a PIN set by phone overrides the site file's.
+    #[serde(default)]
+    pub pin_changed: bool,
 }
 
 /// A voicemail message.
@@ -48,6 +57,9 @@ pub struct VoicemailMessage {
     /// True if its audio is lost on all nodes.
     #[serde(default)]
     pub lost: bool,
+    /// True if it does not expire.
+    #[serde(default)]
+    pub kept: bool,
 }
 
 /// A request to forward a voicemail.

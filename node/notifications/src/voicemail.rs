@@ -235,6 +235,9 @@ mod tests {
             is_to_mail: true,
             is_lost: false,
             removal: None,
+            greeting: strowger_core::voicemail::mailbox::GreetingKind::default(),
+            is_kept: false,
+            is_unscreened: false,
         };
         Notification {
             row,

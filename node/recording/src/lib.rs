@@ -10,6 +10,7 @@
 //! | [`replication`] | sees that two nodes have the sound, also when one of them is lost for good |
 //! | [`scrub`] | verifies the local replica, and repairs it from another |
 //! | [`layout`] | one recording, put together from the files of all nodes |
+//! | [`vad`] | whether it contains speech |
 //! | [`wav`] | its sound as a file that every player knows |
 //! | [`opus`] | the same in a small file |
 //! | [`strowger_platform::object_store`] | the directory or S3 bucket to which old recordings move |
@@ -31,5 +32,6 @@ pub mod replication;
 pub mod schedule;
 pub mod scrub;
 pub mod store;
+pub mod vad;
 pub mod wav;
 pub mod writer;

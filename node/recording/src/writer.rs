@@ -33,24 +33,10 @@ use super::layout::RATE;
 use super::store::Store;
 use crate::chunk;
 use crate::limits;
+use crate::vad::Detector;
 
-/// Mean of the samples below which nobody speaks: the noise of a line has some dozens, a low voice hundreds.
+/// Mean of the samples above which the silence timeout restarts. Below it, the VAD decides.
 const QUIET: u64 = 100;
-
-/// Samples that are judged as a whole when somebody is looked for who speaks: a tenth of a second.
-const SYLLABLE: usize = 800;
-/// So many of them have a voice even in a short word.
-const SYLLABLES: usize = 3;
-
-/// True if somebody speaks in this sound. A cough or a click is no word.
-pub fn has_voice(sound: &[i16]) -> bool {
-    let loud = sound.chunks(SYLLABLE).filter(|part| {
-        let count = u64::try_from(part.len()).unwrap_or(u64::MAX);
-        let loudness: u64 = part.iter().map(|one| u64::from(one.unsigned_abs())).sum();
-        loudness > count.saturating_mul(QUIET)
-    });
-    loud.count() >= SYLLABLES
-}
 
 /// The key under which the media engine records a call for its present owner.
 pub fn recording_key(recording: RecordingId, epoch: u32) -> RecordingKey {
@@ -192,7 +178,12 @@ fn silence_behind(before: Duration, sound: &[u8]) -> Duration {
             .map(|byte| u64::from(RecordingChunk::decode_sample(*byte).unsigned_abs()))
             .sum()
     };
-    if loudness(0).max(loudness(1)) > count * QUIET {
+    let has_speech = || {
+        let mut detector = Detector::default();
+        detector.push_chunk(sound);
+        detector.has_speech()
+    };
+    if loudness(0).max(loudness(1)) > count * QUIET || has_speech() {
         return Duration::ZERO;
     }
     before + Duration::from_millis(count * 1_000 / RATE)
@@ -511,19 +502,6 @@ mod tests {
         assert_eq!(silence_behind(second, &sound(silence)), second * 2);
         assert_eq!(silence_behind(second, &sound([0xd5, 0x2a])), Duration::ZERO);
         assert_eq!(silence_behind(second, &sound(voice)), Duration::ZERO);
-    }
-
-    #[test]
-    fn a_short_word_is_told_from_noise_and_a_click() {
-        let second = |loud: usize, level: i16| {
-            let mut sound = vec![30; 8_000];
-            sound[2_000..2_000 + loud].fill(level);
-            sound
-        };
-        assert!(!has_voice(&[]));
-        assert!(!has_voice(&second(0, 0)), "the noise of a line");
-        assert!(!has_voice(&second(800, 20_000)), "a click");
-        assert!(has_voice(&second(2_400, -600)), "a word");
     }
 
     #[test]

@@ -17,6 +17,22 @@ const OF_AGENTS: [&str; 9] = [
 /// Letters of a code.
 const LENGTH_MAX: usize = 8;
 
+const VOICEMAIL: CodeKey = CodeKey::text(
+    "voicemail",
+    "\"*99\"",
+    "followed by an extension, dial or transfer straight to its [voicemail](../operators/voicemail.md). \
+     Other codes and numbers take precedence over `*`",
+    |_, codes, text| {
+        codes.voicemail = Some(match text.value.as_str() {
+            "*" | "**" => text.value,
+            _ => parse_code(text)?,
+        });
+        Ok(())
+    },
+)
+.since(3)
+.display_with(|codes| codes.voicemail_prefix().to_owned());
+
 macro_rules! codes {
     ($($name:ident since $level:literal $example:literal $meaning:literal;)*) => {
         pub(super) const CODES: &[CodeKey] = &[$(
@@ -26,7 +42,7 @@ macro_rules! codes {
             })
             .since($level)
             .display_with(|codes| codes.$name.clone()),
-        )*];
+        )* VOICEMAIL];
     };
 }
 
@@ -83,6 +99,9 @@ impl SiteReader<'_> {
         let all = || {
             own.iter()
                 .copied()
+                .chain(
+                    Some(("voicemail", codes.voicemail_prefix())).filter(|(_, code)| *code != "*"),
+                )
                 .chain(OF_AGENTS.map(|code| ("agents", code)))
                 .filter(|(_, code)| !code.is_empty())
         };

@@ -169,6 +169,28 @@ fn mailboxes(site: &Site) -> Vec<String> {
         MailboxOwner::Queue(queue) => Some(format!("queue {queue}: shared voicemail box")),
         MailboxOwner::Extension(_) => None,
     }));
+    let mut by_operator = std::collections::BTreeMap::<String, Vec<&str>>::new();
+    for (name, spec) in &site.mailboxes.all {
+        if !spec.members.is_empty() {
+            let members = range::collapse(
+                spec.members
+                    .iter()
+                    .map(strowger_core::ids::Extension::as_str),
+            )
+            .join(", ");
+            lines.push(format!("box {name}: shared with {members}"));
+        }
+        if let Some(operator) = site.voicemail_operator(name) {
+            by_operator
+                .entry(operator.to_string())
+                .or_default()
+                .push(name.as_str());
+        }
+    }
+    for (operator, boxes) in by_operator {
+        let boxes = range::collapse(boxes.iter().copied()).join(", ");
+        lines.push(format!("boxes {boxes}: 0 leads to {operator}"));
+    }
     lines
 }
 
@@ -592,6 +614,7 @@ pub(super) fn reachable_targets(site: &Site) -> BTreeSet<String> {
     }
     let groups = site.ring_groups.values();
     targets.extend(groups.filter_map(|group| group.otherwise.as_ref()));
+    targets.extend(site.mailboxes.operators());
     for queue in site.queues.values() {
         let treatment = &queue.treatment;
         targets.extend(treatment.exit.as_ref().map(|(_, target)| target));

@@ -347,7 +347,13 @@ fn user_of(site: &Site, extension: &Extension) -> Option<String> {
         .find(|(_, spec)| spec.members.contains(extension) || spec.callers.contains(extension));
     let page = page.map(|(number, _)| format!("paging group {number}"));
     let target = Target::Extension(extension.clone());
-    agent.or(page).or_else(|| {
+    let is_member = !site.mailboxes.shared_with(extension).is_empty();
+    let is_operator = site
+        .mailboxes
+        .operators()
+        .any(|operator| *operator == target);
+    let mailbox = (is_member || is_operator).then(|| "a voicemail box".to_owned());
+    agent.or(page).or(mailbox).or_else(|| {
         let mut numbers = site.numbers.iter();
         let number = numbers.find(|(_, spec)| spec.target == target);
         number.map(|(number, _)| format!("number {number}"))

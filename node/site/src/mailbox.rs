@@ -2,19 +2,32 @@
 
 use strowger_core::ids::Extension;
 use strowger_core::site::{Callback, MailboxOwner, MailboxSpec};
+use strowger_core::voicemail::pin::PIN_LENGTH;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::mail_server;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{GlobalKey, SiteKey, fill};
-use super::read::{Part, SiteReader, duplicate, expand_names, invalid_value};
+use super::read::{Part, SiteReader, duplicate, expand_names, invalid_value, value_error};
 use super::{range, words};
 use crate::limits;
 
 type MailboxKey = SiteKey<MailboxSpec>;
 
-/// Digits of a PIN. A shorter one is soon guessed.
-const PIN_LENGTH: std::ops::RangeInclusive<usize> = 4..=12;
+/// Every message causes a NOTIFY to each member.
+const MEMBERS_MAX: usize = 100;
+
+pub(super) const OPERATOR: GlobalKey = GlobalKey::text(
+    "voicemail_operator",
+    "\"extension:1001\"",
+    "default `operator` of extensions' [voicemail boxes](../operators/voicemail.md), except clients'",
+    |reading, _, text| {
+        reading.voicemail_operator = Some(text);
+        Ok(())
+    },
+)
+.since(3)
+.display_with(|site| words::optional(site.mailboxes.operator.as_ref()));
 
 pub(super) const DAYS: GlobalKey = GlobalKey::number(
     "mailbox_days",
@@ -52,7 +65,7 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
         "pin",
         "\"4711\"",
         "PIN for retrieval from other phones, 4 to 12 digits; without it, only the extension's \
-         own phones have access",
+         own phones and members have access. A PIN set by phone overrides it",
         |_, mailbox, text| {
             let fits = PIN_LENGTH.contains(&text.value.len());
             if !fits || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -95,6 +108,44 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
     )
     .since(1)
     .display_with(|mailbox| words::optional(mailbox.email.as_ref())),
+    MailboxKey::text(
+        "operator",
+        "\"queue:main\"",
+        "destination for callers who press 0; defaults to the tenant's `voicemail_operator`",
+        |reading, mailbox, text| {
+            mailbox.operator = Some(reading.exit_target(&text)?);
+            Ok(())
+        },
+    )
+    .since(3)
+    .display_with(|mailbox| words::optional(mailbox.operator.as_ref())),
+    MailboxKey::texts(
+        "members",
+        "[\"1001\"]",
+        "extensions or ranges that share the box: they get its MWI and retrieve its messages \
+         without a PIN",
+        |reading, mailbox, texts| {
+            for text in &texts {
+                for name in expand_names(text)? {
+                    let member = reading.extension_named(&name, &text.place)?;
+                    if !mailbox.members.insert(member) {
+                        return Err(duplicate("member", &text.with_value(name)));
+                    }
+                }
+                if mailbox.members.len() > MEMBERS_MAX {
+                    let what = format!("a voicemail box has more than {MEMBERS_MAX} members");
+                    return Err(value_error(
+                        what,
+                        "use a queue's voicemail box instead",
+                        &text.place,
+                    ));
+                }
+            }
+            Ok(())
+        },
+    )
+    .since(3)
+    .display_with(|mailbox| words::list(&mailbox.members)),
 ];
 
 /// The names of the mailboxes in a section, which other sections may refer to before it is read.
@@ -127,6 +178,14 @@ impl SiteReader<'_> {
             if known.is_some() {
                 return Err(duplicate("voicemail box", &name));
             }
+        }
+        Ok(())
+    }
+
+    /// Resolves `voicemail_operator`, which is read before the objects that it can name.
+    pub(super) fn resolve_voicemail_operator(&mut self) -> Result<(), OperatorError> {
+        if let Some(text) = self.voicemail_operator.take() {
+            self.read.site.mailboxes.operator = Some(self.exit_target(&text)?);
         }
         Ok(())
     }
@@ -196,6 +255,9 @@ mod tests {
         for (rest, line, words) in [
             ("", 11, "unknown mailbox `main`"),
             ("pin = \"12\"", 14, "is not a valid PIN"),
+            ("members = [\"1009\"]", 14, "unknown extension"),
+            ("operator = \"0\"", 14, "is not a valid destination"),
+            ("operator = \"queue:other\"", 14, "unknown queue"),
             ("email = \"anna\"", 14, "is not a valid e-mail address"),
             ("[[mailbox]]\nqueue = \"main\"", 14, "already exists"),
             ("[[mailbox]]\nextension = \"1009\"", 15, "unknown extension"),

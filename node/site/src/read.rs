@@ -119,6 +119,7 @@ pub(super) const TENANT: &[GlobalKey] = &[
     recording::NOTICE,
     recording::REFUSE_KEY,
     mailbox::DAYS,
+    mailbox::OPERATOR,
     secure::ORIGINS,
 ];
 
@@ -296,6 +297,8 @@ pub(super) struct SiteReader<'a> {
     pub(super) scripts: Vec<Located<Script>>,
     /// The same for mailboxes.
     pub(super) mailboxes: Vec<String>,
+    /// The tenant's `voicemail_operator`, until it can be resolved.
+    pub(super) voicemail_operator: Option<Located<String>>,
     /// The same for fax lines.
     pub(super) faxes: Vec<Located<String>>,
     /// Numbers that extensions show outside.
@@ -367,6 +370,7 @@ pub(super) fn read_site(
         groups: ring_groups.iter().filter_map(name_of).collect(),
         scripts: script::declared_scripts(&menus, &flows),
         mailboxes: mailboxes.iter().flat_map(mailbox::names_of).collect(),
+        voicemail_operator: None,
         faxes: faxes.iter().filter_map(name_of).collect(),
         shown: Vec::new(),
         pop_urls: Vec::new(),
@@ -440,6 +444,7 @@ pub(super) fn read_site(
     reading.read_sections("segment", segments, SiteReader::customer_segment);
     reading.read_sections("campaign", campaigns, SiteReader::campaign);
     let names = [
+        reading.resolve_voicemail_operator(),
         reading.check_queue_references(),
         reading.check_exit_targets(),
     ];

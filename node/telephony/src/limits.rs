@@ -25,6 +25,9 @@ pub const MESSAGE_LOOK: Duration = Duration::from_millis(150);
 /// How long a caller waits for the copy of a message. Then the exchange says that it may be lost.
 pub const MESSAGE_COPIED: Duration = Duration::from_secs(10);
 
+/// How long screening waits for a voicemail's last chunk.
+pub const MESSAGE_WRITTEN: Duration = Duration::from_secs(2);
+
 /// Bytes of a stranger's INVITE; a longer one is answered 513. All of it is written to the log,
 /// and phones send about 1,000.
 pub const STRANGER_INVITE_BYTES_MAX: usize = 4_096;

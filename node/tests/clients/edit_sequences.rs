@@ -128,6 +128,7 @@ impl Run {
         world.run();
         world.advance(5_000);
         world.leaves(call);
+        world.advance(strowger_core::limits::MESSAGE_SAVED_MS);
         assert_eq!(world.state(|state| state.messages.len()), 1);
         let scope = TokenSpec {
             tenant: tenant(),

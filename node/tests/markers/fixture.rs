@@ -9,6 +9,7 @@ use strowger_core::call::{Caller, Cause, LegRole};
 use strowger_core::ids::CallId;
 use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::ivr::speech::DtmfDigit;
+use strowger_core::security::user::PinHash;
 use strowger_core::state::command::{Observation, Reply};
 use strowger_kit::world::{answered, ended};
 use strowger_service::clients::billing::BillingMonth;
@@ -182,6 +183,29 @@ impl Fixture {
                     .store_audio(target.parse().map_err(|_| "no recording")?)
                     .await
             }
+            "PIN" => {
+                self.change_voicemail_pin(target.parse().map_err(|_| "no call")?)
+                    .await
+            }
+            "SPEECH" => {
+                let message = bench
+                    .context
+                    .state
+                    .read()
+                    .messages
+                    .values()
+                    .find(|row| row.call.to_string() == target)
+                    .map(|row| row.id)
+                    .ok_or("no voicemail")?;
+                proposed(
+                    bench,
+                    strowger_core::state::command::Command::VoicemailScreened {
+                        message,
+                        is_silent: false,
+                    },
+                )
+                .await;
+            }
             "STATEMENT" => {
                 let now = bench.context.now();
                 let month =
@@ -283,6 +307,29 @@ impl Fixture {
                 }
             });
         self.bench.observe(call, observations.collect()).await;
+    }
+
+    /// Sets a PIN in the options menu of `*97`.
+    async fn change_voicemail_pin(&self, call: CallId) {
+        let row = self.bench.context.state.read().calls[&call].clone();
+        let (leg, first) = (row.legs[0].id, row.prompts);
+        let answer = |prompt, answer| Observation::MenuAnswered {
+            leg,
+            prompt,
+            answer,
+        };
+        let key = |digit| MenuAnswer::Key(DtmfDigit::parse(digit).expect("a digit"));
+        let inputs = vec![
+            answer(first, key('0')),
+            answer(first + 1, key('5')),
+            Observation::NewPin {
+                leg,
+                prompt: first + 2,
+                hash: PinHash::new("4711", [1; 32]),
+            },
+            answer(first + 3, MenuAnswer::Code { is_right: true }),
+        ];
+        self.bench.observe(call, inputs).await;
     }
 
     pub async fn end_live_calls(&self) {

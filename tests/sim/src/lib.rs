@@ -20,6 +20,7 @@
 //! | `operators` | sign agents in and out, drain nodes, change the site |
 //! | `customers` | customers with their cases, and calls for campaigns |
 //! | `channels` | conversations, connectors and their providers |
+//! | `voicemail` | a shared box, screening verdicts and kept messages |
 //! | `delivery` | the invariant that no acknowledged item is lost |
 //! | `erasure` | erasures, and the invariant that they leave nothing |
 //! | `upgrade` | a rolling upgrade with a feature level raise |
@@ -74,6 +75,7 @@ mod routing;
 mod site;
 mod trace;
 mod upgrade;
+mod voicemail;
 mod world;
 
 use std::collections::BTreeMap;

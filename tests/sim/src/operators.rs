@@ -127,6 +127,7 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
             sealed: vec![1],
             former: None,
         }),
+        65..=79 if state.has_level(3) => crate::voicemail::change(world, state),
         80..=99 if state.has_level(3) => crate::jobs::change(world),
         _ => None,
     }

@@ -224,6 +224,7 @@ impl World {
             80..=89 => "4004",
             90..=96 if line => "1002",
             97..=98 if line => "0777",
+            97..=98 => crate::voicemail::NUMBER,
             99 => "4999",
             _ => "4001",
         };
@@ -243,6 +244,20 @@ impl World {
         if self.chance.once_in(100) {
             let at = self.chance.span(100, 20_000);
             self.after(at, Event::Habit(far, Habit::Key('2')));
+        }
+        if to == crate::voicemail::NUMBER {
+            let (at, zeroes_out) = (self.chance.span(500, 10_000), self.chance.once_in(300));
+            self.after(
+                at,
+                Event::Habit(
+                    far,
+                    if zeroes_out {
+                        Habit::Key('0')
+                    } else {
+                        Habit::HangUp
+                    },
+                ),
+            );
         }
         self.may_hold(far);
     }
@@ -553,7 +568,8 @@ impl World {
                 self.over(number);
                 self.send(number, FromPhone::Final(status), 0);
             }
-            (Habit::HangUp, Progress::Up) if is_patient && far.incoming => {}
+            (Habit::HangUp, Progress::Up)
+                if is_patient && far.incoming && far.to != crate::voicemail::NUMBER => {}
             (Habit::HangUp, Progress::Up) => {
                 self.over(number);
                 self.send(number, FromPhone::Bye, 0);

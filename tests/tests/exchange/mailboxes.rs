@@ -128,3 +128,85 @@ fn a_saved_message_is_heard_though_a_node_dies() {
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
+
+#[test]
+#[ignore = "make test-long PART=scenarios"]
+fn a_shared_box_drops_silence_keeps_a_message_and_takes_a_new_pin() {
+    const PIN: &str = "90817263";
+    let cluster = Cluster::single_with("basic.toml", |folder| {
+        let file = folder.join("basic.toml");
+        let text = std::fs::read_to_string(&file).expect("it was copied there");
+        let shared = "\n[[mailbox]]\nextension = \"1004\"\nmembers = [\"1003\"]\noperator = \"extension:1003\"\n";
+        std::fs::write(&file, text + shared).expect("the folder is writable");
+    });
+    let (server, local) = (cluster.service(0), IpAddr::from([127, 0, 0, 86]));
+    let phone = |user: &str, hz| Phone::new(local, user, &cluster.password(user), hz);
+    let dial = |phone: &Phone, number: &str, digits: &str| {
+        let call = phone.call(server, number);
+        assert!(call.answered(SOON), "{:?}", call.view());
+        call.audio().dial(digits);
+        call
+    };
+    let eventually = |path: &str, field: &str, value: serde_json::Value, count: usize| {
+        let deadline = std::time::Instant::now() + 2 * SOON;
+        loop {
+            let rows = cluster.api(1).list(path).unwrap_or_default();
+            if rows.iter().filter(|row| row[field] == value).count() == count {
+                return rows;
+            }
+            assert!(std::time::Instant::now() < deadline, "{field}: {rows:?}");
+            std::thread::sleep(Duration::from_millis(100));
+        }
+    };
+    let mut lamp = Lamp::new(local, Login::new("1003", &cluster.password("1003")), server);
+    assert_eq!(
+        lamp.subscribe("1003", "message-summary", 600).status(),
+        Some(200)
+    );
+
+    let (mute, caller) = (phone("1001", 0), phone("1002", VOICE_HZ));
+    let [hangs_up, confirms, no_rtp] = [(); 3].map(|()| dial(&mute, "*1004", "#"));
+    let short = dial(&caller, "*1004", "#");
+    std::thread::sleep(Duration::from_millis(1_500));
+    short.hang_up();
+    no_rtp.audio().set_muted(true);
+    std::thread::sleep(Duration::from_secs(2));
+    hangs_up.hang_up();
+    confirms.audio().dial("#");
+    assert!(
+        no_rtp.ended(2 * SOON).is_some(),
+        "the silence timeout ends the call"
+    );
+    shows(&mut lamp, "Voice-Message: 1/0");
+    // By now, an unscreened message would have been delivered.
+    std::thread::sleep(Duration::from_secs(8));
+    let messages = eventually("/v1/mailboxes/1004", "kept", false.into(), 1);
+    assert_eq!(messages[0]["from"], "1002");
+    let id = messages[0]["id"].as_str().expect("an id");
+    for (verb, kept) in [("keep", true), ("unkeep", false)] {
+        assert_eq!(cluster.command(&["voicemail", verb, id]).0, 0);
+        eventually("/v1/mailboxes/1004", "kept", kept.into(), 1);
+    }
+
+    let owner = phone("1004", 700);
+    let options = dial(&owner, "*97", &format!("05{PIN}#"));
+    std::thread::sleep(Duration::from_secs(4));
+    options.audio().dial(&format!("{PIN}#"));
+    eventually("/v1/mailboxes", "pin_changed", true.into(), 1);
+    let remote = dial(&mute, "*971004", &format!("{PIN}#"));
+    assert!(
+        remote
+            .wait(2 * SOON, |_| remote.audio().hears(VOICE_HZ))
+            .is_some()
+    );
+    shows(&mut lamp, "Voice-Message: 0/1");
+    assert!(!format!("{:?}", cluster.log(1)).contains(PIN));
+    assert_eq!(cluster.command(&["voicemail", "reset-pin", "1004"]).0, 0);
+    eventually("/v1/mailboxes", "pin_changed", true.into(), 0);
+
+    let operator = phone("1003", 700);
+    assert_eq!(operator.register(server, 600), Some(200));
+    let _call = dial(&caller, "*1004", "0");
+    assert!(operator.incoming(0, SOON).is_some());
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}

@@ -15,7 +15,7 @@ use crate::pbx::ring_group::GroupRing;
 use crate::security::user::PinHash;
 use crate::site::RecordingOwner;
 use crate::time::TimeMs;
-use crate::voicemail::mailbox::{CallerRecording, MailboxAudio};
+use crate::voicemail::mailbox::{CallerRecording, GreetingKind, MailboxAudio};
 
 /// The stage that a call has reached. What each means stands in its file in `state/stages`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -190,6 +190,18 @@ pub struct VoicemailRetrieval {
     pub hears: Option<MailboxAudio>,
     /// How often the owner has not given an answer in a row.
     pub failed: u32,
+    /// The greeting being recorded.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub greeting: GreetingKind,
+    /// A new PIN that awaits confirmation.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub new_pin: Option<Box<PinHash>>,
+    /// Further shared boxes whose messages are included.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub shared: Vec<MailboxName>,
+    /// The caller is a member of the box, not its owner.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_member: bool,
 }
 
 /// A step of somebody who hears messages.
@@ -214,6 +226,10 @@ pub enum RetrievalStep {
     Asked,
     /// Speaks it, or has finished.
     Speaks(VoiceCapture),
+    /// Hears the options menu.
+    Options,
+    /// Enters or confirms a new PIN.
+    NewPin,
 }
 
 /// Several parties hear each other.

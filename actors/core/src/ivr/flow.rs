@@ -88,6 +88,10 @@ pub enum ExpectedInput {
     Key,
     /// This single one, or none at all. Others change nothing, and are not kept for a later prompt.
     Only(Option<DtmfDigit>),
+    /// One of these digits; others are ignored.
+    AnyOf(&'static str),
+    /// A voicemail PIN, ended by # or a timeout.
+    Pin(crate::voicemail::pin::PinEntry),
     /// So many digits at most.
     Digits(usize),
     /// These digits, which are secret.

@@ -35,6 +35,17 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("ErasureRow.tables", 3),
     ("ContactWish.token", 3),
     ("ImportRow.run", 3),
+    ("Codes.voicemail", 3),
+    ("Collecting.greeting", 3),
+    ("Collecting.is_member", 3),
+    ("Collecting.new_pin", 3),
+    ("Collecting.shared", 3),
+    ("Mailboxes.operator", 3),
+    ("MailboxSpec.members", 3),
+    ("MailboxSpec.operator", 3),
+    ("MessageRow.greeting", 3),
+    ("MessageRow.is_kept", 3),
+    ("MessageRow.is_unscreened", 3),
     ("Message.accepted", 3),
     ("OptOut.sms_stops", 3),
     ("Person.scope", 3),
@@ -110,6 +121,7 @@ variants! {
     crate::call::stage::DepositStep as LeavingStep { 1: Greeted Speaks Told; }
     crate::call::stage::RetrievalStep as CollectingStep {
         1: Pin Counted Announced Played Choices Dials NoMore Asked Speaks;
+        3: Options NewPin;
     }
     crate::call::stage::Stage as Stage {
         1: Ringing Waiting Bridged Confirming Clearing Telling Dialling Offering
@@ -209,6 +221,7 @@ variants! {
     crate::operations::progress::ClusterJob as Duty { 1: Report Webhook; }
     crate::operations::removed::RemovedContent as RemovedContent {
         2: Forwarding Usage Phone Token User Progress Hours;
+        3: VoicemailPin;
     }
     crate::operations::restore_hold::HeldWork as HeldWork {
         3: Campaign Account Callbacks Notifications;
@@ -324,6 +337,7 @@ variants! {
            AgentLoan Acknowledge RecordingArchived Transcript TrainingCall ArchivePurged;
         3: BotRecovered ClockStep ConfirmDate Jobs;
         3: NodeRepair RestoreHold SipPasswordReset;
+        3: VoicemailPinReset VoicemailScreened;
     }
     crate::state::command::SyncUpdate as CopyNote { 1: Wanted Failed; }
     crate::state::command::CrmChange as CrmChange {
@@ -332,12 +346,12 @@ variants! {
         3: ImportWithDnc UndoImport;
     }
     crate::state::command::LegAction as LegAction { 2: Answer Hold Resume Hangup; }
-    crate::state::command::VoicemailChange as MessageChange { 1: Remove Heard PassOn Mailed; }
+    crate::state::command::VoicemailChange as MessageChange { 1: Remove Heard PassOn Mailed; 3: Keep; }
     crate::state::command::Observation as Observation {
         1: LegAnswered LegEnded LegHeld Confirmed KeyPressed LegSilent Introduced Referred Dialled
            PinTyped MenuAnswered DigitsTyped SoundKept LegMedia LegHeard SoundMissing;
         2: Amd Bot;
-        3: Admitted Carrier;
+        3: Admitted Carrier NewPin;
     }
     crate::state::command::RecordingChange as RecordingChange { 1: Review Hold Remove; }
     crate::state::command::Rejection as Refusal {
@@ -361,7 +375,7 @@ variants! {
            Subscription Minute Ban Case CasesOf Merge;
         2: DurationWarning Duration Outage Fax Loans Conversation ConversationRouting
            ConversationRetention EmailIndex SmsParts;
-        3: RedateSweep ImportUndo;
+        3: RedateSweep ImportUndo Voicemail;
     }
     crate::statistics::tally::Fact as Fact {
         1: Entered Answered Abandoned Overflowed CallbackTaken NodeLost Offered Missed Transferred
@@ -382,10 +396,13 @@ variants! {
     crate::transcript::Speaker as Speaker { 2: Customer Agent; }
     crate::transcript::TranscriptChange as TranscriptChange { 2: Request Done Failed; }
     crate::trunk::TrunkReachability as Reach { 1: Down Unknown Up; }
+    crate::voicemail::mailbox::GreetingKind as GreetingKind { 3: Unavailable Busy Temporary; }
     crate::voicemail::mailbox::MailboxAudio as MailSound { 1: Words Site Spoken Tone; }
     crate::voicemail::prompts::VoicemailPrompt as MailWords {
         1: Greeting Saved Unsaved Full Pin Count From Choices Deleted Dial PassedOn Refused NoMore
            Speak GreetingSaved Missing;
+        3: Operator Silent KeepChoice Kept OptionsChoice Options TemporaryActive TemporaryChoice
+           NewPin RepeatPin PinChanged PinUnchanged Shared;
     }
     strowger_port::time::StepCause as StepCause { 3: Start LateMajority Jump; }
     strowger_types::amd::AmdPhase as AmdPhase { 2: Classify AwaitBeep; }

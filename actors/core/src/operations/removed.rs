@@ -12,6 +12,7 @@ use crate::security::access::TokenRow;
 use crate::security::usage::UsageRow;
 use crate::security::user::UserRow;
 use crate::time::TimeMs;
+use crate::voicemail::pin::VoicemailPinRow;
 
 /// The site change that removed a row's owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,4 +54,6 @@ pub enum RemovedContent {
     Progress(JobCursor),
     /// Business hours with a manual override.
     Hours(HoursRow),
+    /// A voicemail PIN that was set by phone.
+    VoicemailPin(VoicemailPinRow),
 }

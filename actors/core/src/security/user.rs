@@ -114,10 +114,16 @@ pub enum Credential {
 }
 
 /// A salted PIN hash. No hash protects so few digits from an offline search; the lockout stops online guessing.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PinHash {
     salt: [u8; 32],
     hash: [u8; 32],
+}
+
+impl std::fmt::Debug for PinHash {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str("PinHash")
+    }
 }
 
 impl PinHash {

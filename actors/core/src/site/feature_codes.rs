@@ -54,6 +54,10 @@ pub struct FeatureCodes {
     #[serde(skip_serializing_if = "is_usual_messages")]
     #[default(MESSAGES.to_owned())]
     pub messages: String,
+    /// The prefix that dials an extension's voicemail box; `None` is `*`. It yields to every other code, so it is not
+    /// among [`Self::all`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub voicemail: Option<String>,
     /// The agent at the phone takes the next task of a campaign.
     #[serde(skip_serializing_if = "is_usual_next_task")]
     #[default(NEXT_TASK.to_owned())]
@@ -96,6 +100,11 @@ fn is_usual_next_task(code: &str) -> bool {
 }
 
 impl FeatureCodes {
+    /// The direct-to-voicemail prefix; empty if it is disabled.
+    pub fn voicemail_prefix(&self) -> &str {
+        self.voicemail.as_deref().unwrap_or("*")
+    }
+
     /// All, each with the name of its key in the site file.
     pub fn all(&self) -> [(&'static str, &str); 14] {
         [

@@ -1,6 +1,6 @@
 //! Mailboxes of a site: which extensions and queues have one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -9,6 +9,7 @@ use smart_default::SmartDefault;
 use crate::ids::{BlobId, Extension, MailboxName, QueueName};
 use crate::ivr::speech::Language;
 use crate::limits;
+use crate::site::{Site, Target};
 
 /// The mailboxes of a site.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
@@ -20,6 +21,9 @@ pub struct Mailboxes {
     /// Mailboxes by name.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub all: BTreeMap<MailboxName, MailboxSpec>,
+    /// The default operator of extensions' boxes.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub operator: Option<Target>,
 }
 
 /// The extension or queue that has a mailbox.
@@ -64,6 +68,12 @@ pub struct MailboxSpec {
     /// The address that gets each message by e-mail; `None` = nobody does.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub email: Option<String>,
+    /// Where callers go when they press 0.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub operator: Option<Target>,
+    /// The extensions that share it: they get its MWI, and need no PIN.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub members: BTreeSet<Extension>,
 }
 
 impl MailboxSpec {
@@ -75,6 +85,40 @@ impl MailboxSpec {
             pin: None,
             language: Language::default(),
             email: None,
+            operator: None,
+            members: BTreeSet::new(),
         }
+    }
+}
+
+impl Mailboxes {
+    /// The boxes of which an extension is a member, other than its own.
+    pub fn shared_with(&self, extension: &Extension) -> Vec<MailboxName> {
+        let shared = self.all.iter().filter(|(name, spec)| {
+            spec.members.contains(extension) && name.as_str() != extension.as_str()
+        });
+        shared.map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Every configured operator.
+    pub fn operators(&self) -> impl Iterator<Item = &Target> {
+        self.all
+            .values()
+            .filter_map(|spec| spec.operator.as_ref())
+            .chain(&self.operator)
+    }
+}
+
+impl Site {
+    /// Where 0 leads from a voicemail box. Queues and clients' extensions do not inherit the tenant's operator.
+    pub fn voicemail_operator(&self, mailbox: &MailboxName) -> Option<&Target> {
+        let spec = self.mailboxes.all.get(mailbox)?;
+        let MailboxOwner::Extension(owner) = &spec.owner else {
+            return spec.operator.as_ref();
+        };
+        let inherits = self.extensions.get(owner)?.client.is_none();
+        let inherited = self.mailboxes.operator.as_ref().filter(|_| inherits);
+        let operator = spec.operator.as_ref().or(inherited)?;
+        (*operator != Target::Extension(owner.clone())).then_some(operator)
     }
 }

@@ -127,6 +127,12 @@ impl State {
                 broken.push(format!("callback {} has no call of its own", row.id));
             }
         }
+        for row in self.messages.values().filter(|row| row.is_unscreened) {
+            let deadline = super::Deadline::Voicemail(row.id);
+            if !self.deadlines.iter().any(|(_, due)| *due == deadline) {
+                broken.push(format!("unscreened voicemail {} has no deadline", row.id));
+            }
+        }
         if self.callback_index != CallbackIndex::from_rows(self.callbacks.values()) {
             broken.push(String::from("the callbacks of queues differ from the rows"));
         }

@@ -437,6 +437,20 @@ pub enum Command {
         /// is not banned for guessing.
         former: Option<Vec<u8>>,
     },
+    /// Discards a voicemail PIN that was set by phone, and lifts the box's lockout.
+    VoicemailPinReset {
+        /// The tenant.
+        tenant: TenantId,
+        /// The owner of the box.
+        extension: crate::ids::Extension,
+    },
+    /// A node has checked a new voicemail for speech.
+    VoicemailScreened {
+        /// The message.
+        message: RecordingId,
+        /// Its audio is complete, and has no speech.
+        is_silent: bool,
+    },
     /// An operator acknowledges alarms.
     Acknowledge(AcknowledgementRow),
     /// A recording is about to be uploaded, or its upload was verified.

@@ -134,6 +134,8 @@ pub struct State {
     pub trunks: RowTable<TrunkRow>,
     /// Circuit breakers of trunks and bots.
     pub breakers: RowTable<BreakerRow>,
+    /// Voicemail PINs that were set by phone.
+    pub voicemail_pins: RowTable<crate::voicemail::pin::VoicemailPinRow>,
     /// How extensions use the trunks, for those that did.
     pub usage: RowTable<UsageRow>,
     /// Calls, minutes and money that were spent on calls outside, for those who have limits.
@@ -240,7 +242,7 @@ pub struct State {
 impl State {
     /// Every table, in the order in which changes are written. The hash of the state depends on
     /// this order.
-    pub(crate) fn tables(&mut self) -> [&mut dyn StoredTable; 44] {
+    pub(crate) fn tables(&mut self) -> [&mut dyn StoredTable; 45] {
         // Every field is named here, so that none can be forgotten.
         let Self {
             nodes,
@@ -256,6 +258,7 @@ impl State {
             intervals,
             trunks,
             breakers,
+            voicemail_pins,
             usage,
             spending,
             bills,
@@ -325,6 +328,7 @@ impl State {
             intervals,
             trunks,
             breakers,
+            voicemail_pins,
             usage,
             spending,
             bills,

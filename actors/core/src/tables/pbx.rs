@@ -19,6 +19,7 @@ use crate::security::usage::UsageRow;
 use crate::state::TenantKey;
 use crate::trunk::TrunkRow;
 use crate::voicemail::mailbox::{VoicemailKey, VoicemailRow};
+use crate::voicemail::pin::VoicemailPinRow;
 
 register! {
     REGISTRATION<RegistrationRow, TenantKey<Extension>> in registrations,
@@ -27,6 +28,7 @@ register! {
     USAGE<UsageRow, TenantKey<Extension>> in usage,
     PHONE<PhoneRow, Mac> in phones,
     MESSAGE<VoicemailRow, VoicemailKey> in messages,
+    VOICEMAIL_PIN<VoicemailPinRow, TenantKey<Extension>> in voicemail_pins,
     BLOCKLIST<BlockRow, (String, String)> in blocklist,
     SPENDING<SpendingRow, TenantKey<Payer>> in spending,
     TRUNK<TrunkRow, TenantKey<TrunkName>> in trunks,
@@ -93,11 +95,11 @@ pub const PHONE: Declaration<PhoneRow, Mac> = Declaration {
 pub const MESSAGE: Declaration<VoicemailRow, VoicemailKey> = Declaration {
     table: Table::Message,
     level: 1,
-    contents: "Voicemail, with the caller's number and name",
+    contents: "Voicemail, with the caller's number and name; kept messages do not expire",
     key: Key::memory(VoicemailRow::key),
     client: Client::Own(|at, row| at.mailbox_client(&row.mailbox)),
     subject: Subject::Own(
-        |_, row| match row.is_message() {
+        |_, row| match row.is_recorded_message() {
             true => SubjectIdentity::new(&row.tenant, row.customer.as_ref()).with_caller(&row.from),
             false => SubjectIdentity::new(&row.tenant, None),
         },
@@ -105,13 +107,24 @@ pub const MESSAGE: Declaration<VoicemailRow, VoicemailKey> = Declaration {
     ),
     parent: None,
     retention: Retention::Swept(Period::Mailbox, |age, row| {
-        let (id, at) = match (row.is_greeting, row.removal) {
+        let (id, at) = match (row.is_greeting || row.is_kept, row.removal) {
             (false, _) => (Some(row.id.0), row.left_at),
             (true, Some(removal)) => (None, removal.at),
             (true, None) => return Age::Skipped,
         };
         age.since(Some(&row.tenant), id, at).unordered()
     }),
+};
+
+pub const VOICEMAIL_PIN: Declaration<VoicemailPinRow, TenantKey<Extension>> = Declaration {
+    table: Table::VoicemailPin,
+    level: 3,
+    contents: "Hashes of voicemail PINs that were set by phone",
+    key: Key::memory(|row: &VoicemailPinRow| (row.tenant.clone(), row.extension.clone())),
+    client: Client::Own(|at, row| at.extension_client(&row.extension)),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("the PIN is reset or the box is removed"),
 };
 
 pub const BLOCKLIST: Declaration<BlockRow, (String, String)> = Declaration {

@@ -54,6 +54,27 @@ pub struct VoicemailRow {
     /// Set while its mailbox is removed from the site. Only a rollback makes it accessible again.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub removal: Option<Removal>,
+    /// Which greeting it is, if it is one.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub greeting: GreetingKind,
+    /// Exempt from `mailbox_days`.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_kept: bool,
+    /// Recorded, but hidden until its audio has been checked for speech.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_unscreened: bool,
+}
+
+/// The greetings that can be recorded for a voicemail box.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum GreetingKind {
+    /// Plays unless another one applies.
+    #[default]
+    Unavailable,
+    /// Plays when the extension is busy or on DND.
+    Busy,
+    /// Overrides the others until it is deleted.
+    Temporary,
 }
 
 impl VoicemailRow {
@@ -62,8 +83,13 @@ impl VoicemailRow {
         (self.tenant.clone(), self.mailbox.clone(), self.id)
     }
 
-    /// True for a message that is complete.
+    /// True for a message that is complete and delivered.
     pub fn is_message(&self) -> bool {
+        self.is_recorded_message() && !self.is_unscreened
+    }
+
+    /// True for a complete message, even before screening.
+    pub(crate) fn is_recorded_message(&self) -> bool {
         self.ended_at.is_some() && !self.is_greeting
     }
 

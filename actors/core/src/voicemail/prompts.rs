@@ -48,6 +48,32 @@ pub enum VoicemailPrompt {
     GreetingSaved,
     /// To the owner: no node that is up has the sound of the message.
     Missing,
+    /// To a caller: 0 reaches the operator.
+    Operator,
+    /// The recording had no speech, and was discarded.
+    Silent,
+    /// The digit that keeps a message.
+    KeepChoice,
+    /// The message will not expire.
+    Kept,
+    /// The digit for the options menu.
+    OptionsChoice,
+    /// The options menu.
+    Options,
+    /// A reminder of the temporary greeting.
+    TemporaryActive,
+    /// The digit that deletes the temporary greeting.
+    TemporaryChoice,
+    /// Asks for a new PIN.
+    NewPin,
+    /// Asks for it again.
+    RepeatPin,
+    /// The new PIN applies.
+    PinChanged,
+    /// The new PIN was invalid, or the entries differed.
+    PinUnchanged,
+    /// The next message is in a shared box.
+    Shared,
 }
 
 /// The names of the recordings that say this.
@@ -73,6 +99,19 @@ pub fn voicemail_prompt_names<'t>(
         VoicemailPrompt::Speak => "mail-speak",
         VoicemailPrompt::GreetingSaved => "mail-greeting-saved",
         VoicemailPrompt::Missing => "sound-missing",
+        VoicemailPrompt::Operator => "mail-operator",
+        VoicemailPrompt::Silent => "mail-silent",
+        VoicemailPrompt::KeepChoice => "mail-keep-choice",
+        VoicemailPrompt::Kept => "mail-kept",
+        VoicemailPrompt::OptionsChoice => "mail-options-choice",
+        VoicemailPrompt::Options => "mail-options",
+        VoicemailPrompt::TemporaryActive => "mail-temporary-active",
+        VoicemailPrompt::TemporaryChoice => "mail-temporary-choice",
+        VoicemailPrompt::NewPin => "mail-new-pin",
+        VoicemailPrompt::RepeatPin => "mail-repeat-pin",
+        VoicemailPrompt::PinChanged => "mail-pin-changed",
+        VoicemailPrompt::PinUnchanged => "mail-pin-unchanged",
+        VoicemailPrompt::Shared => "mail-shared",
     };
     vec![one]
 }

@@ -108,6 +108,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "statistics/rules/statements",
             "trunk/rules/destinations",
             "trunk/rules/registration",
+            "voicemail/rules/direct",
         ],
     ),
     // Changes of one subject: an agent, a customer, a trunk, the legs of a call.
@@ -161,7 +162,9 @@ const LAYERS: &[(&str, &[&str])] = &[
             "targets/rules/canary",
             "targets/rules/checks",
             "trunk/rules/channels",
+            "voicemail/rules/access",
             "voicemail/rules/mailbox",
+            "voicemail/rules/screening",
         ],
     ),
     // A call begins a stage, or ends; and the rules that do so.
@@ -262,8 +265,10 @@ const LAYERS: &[(&str, &[&str])] = &[
             "pbx/stages/originating",
             "pbx/stages/parked",
             "security/rules/guests",
+            "voicemail/stages/operator",
             "voicemail/stages/preview",
             "voicemail/stages/retrieval/dtmf",
+            "voicemail/stages/retrieval/options",
         ],
     ),
     // Commands from the log, and the rules that follow from changes.

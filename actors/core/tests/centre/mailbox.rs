@@ -1,5 +1,7 @@
 //! Mailboxes: which callers come there, what is kept, and how an owner or an agent hears it.
 
+mod office;
+
 use strowger_core::acd::callback::CallbackState;
 use strowger_core::call::cdr::{AnsweredBy, CdrDirection};
 use strowger_core::call::reconcile::Audio;
@@ -130,7 +132,24 @@ pub fn leaves_message(world: &mut World, from: &str, to: &str, ms: u64) -> CallI
     answers(world, call, MenuAnswer::Silence);
     world.advance(ms);
     world.leaves(call);
+    screen(world, false);
     call
+}
+
+/// Reports whether the messages that await screening are silent.
+pub fn screen(world: &mut World, is_silent: bool) {
+    let pending: Vec<_> = world.state(|state| {
+        state
+            .messages
+            .values()
+            .filter(|row| row.is_unscreened)
+            .map(|row| row.id)
+            .collect()
+    });
+    for message in pending {
+        world.propose(Command::VoicemailScreened { message, is_silent });
+    }
+    world.run();
 }
 
 /// Rows of recordings, whose sound the nodes keep.
@@ -161,10 +180,10 @@ fn a_message_is_saved_once_two_nodes_have_it() {
         assert!(world.row(call).caller_recording().is_some());
         press(&mut world, call, '#');
         assert_eq!(world.seen[&call].tape, None);
-        assert_eq!(counts(&world, "1002"), (1, 0));
         let caller = world.caller_leg(call);
         assert_eq!(hears(&world, call, caller), Audio::Silence);
         saved(&mut world, call, is_safe);
+        assert_eq!(counts(&world, "1002"), (1, 0));
         assert_eq!(heard(&world, call), words([told]));
         answers(&mut world, call, MenuAnswer::Silence);
         assert_eq!(world.cdr(call).disposition, Disposition::Answered);
@@ -174,7 +193,7 @@ fn a_message_is_saved_once_two_nodes_have_it() {
 #[test]
 fn messages_end_by_themselves_and_short_ones_are_none() {
     let mut world = world();
-    leaves_message(&mut world, "1005", "1002", 1_000);
+    leaves_message(&mut world, "1005", "1002", 200);
     assert_eq!((counts(&world, "1002"), sounds(&world)), ((0, 0), 0));
     leaves_message(&mut world, "1005", "1002", 3_000);
     assert_eq!((counts(&world, "1002"), sounds(&world)), ((1, 0), 1));
@@ -207,14 +226,21 @@ fn the_owner_hears_messages_deletes_them_and_passes_them_on() {
     answers(&mut world, call, MenuAnswer::Silence);
     assert!(matches!(heard(&world, call), MailboxAudio::Spoken(_)));
     answers(&mut world, call, MenuAnswer::Silence);
-    assert_eq!(heard(&world, call), words([VoicemailPrompt::Choices]));
+    assert_eq!(
+        heard(&world, call),
+        words([VoicemailPrompt::Choices, VoicemailPrompt::KeepChoice])
+    );
     assert_eq!(counts(&world, "1002"), (1, 1));
     press(&mut world, call, '3');
     let next = words([VoicemailPrompt::Deleted, from("1006")]);
     assert_eq!(heard(&world, call), next);
     press(&mut world, call, '5');
     answers(&mut world, call, MenuAnswer::Digits("1001".to_string()));
-    let end = words([VoicemailPrompt::PassedOn, VoicemailPrompt::NoMore]);
+    let end = words([
+        VoicemailPrompt::PassedOn,
+        VoicemailPrompt::NoMore,
+        VoicemailPrompt::OptionsChoice,
+    ]);
     assert_eq!(heard(&world, call), end);
     assert_eq!(
         (counts(&world, "1002"), counts(&world, "1001")),
@@ -245,7 +271,14 @@ fn an_owner_speaks_a_greeting_that_callers_hear() {
             .expect("it is to be saved");
         spoken.push(saves.recording);
         saved(&mut world, call, is_safe);
-        assert_eq!(heard(&world, call), words([told, VoicemailPrompt::NoMore]));
+        assert_eq!(
+            heard(&world, call),
+            words([
+                told,
+                VoicemailPrompt::NoMore,
+                VoicemailPrompt::OptionsChoice
+            ])
+        );
     }
     world.leaves(call);
     assert_eq!(counts(&world, "1002"), (0, 0), "it is no message");
@@ -621,7 +654,11 @@ fn message_without_sound_stays_new_and_its_owner_is_told() {
         };
         world.observe(call, vec![missing]);
         world.run();
-        let told = words([VoicemailPrompt::Missing, VoicemailPrompt::Choices]);
+        let told = words([
+            VoicemailPrompt::Missing,
+            VoicemailPrompt::Choices,
+            VoicemailPrompt::KeepChoice,
+        ]);
         assert_eq!(heard(&world, call), told);
         assert_eq!(counts(&world, "1002"), (1, 0));
         assert_eq!(lost(&world, "1002"), usize::from(is_lost));

@@ -152,6 +152,7 @@ const STEPS: &[Way] = &[
         let message = leaves_message(world);
         world.advance(3_000);
         world.leaves(message);
+        crate::mailbox::screen(world, false);
         let call = world.call("1002", "*97");
         // The number of messages, the caller's number, and the message.
         for _ in 0..3 {

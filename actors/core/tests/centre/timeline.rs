@@ -20,7 +20,7 @@ fn message_in_a_mailbox_is_a_contact_of_its_own() {
     let mut world = World::with_site(house());
     put(&mut world, profile("lee", &[LEE]));
     // Too short for a message.
-    leaves_message(&mut world, LEE, "5000", 1_000);
+    leaves_message(&mut world, LEE, "5000", 200);
     let call = leaves_message(&mut world, LEE, "5000", 3_000);
     let contacts = timeline(&world, "lee");
     let channels: Vec<Channel> = contacts.iter().map(|one| one.channel).collect();

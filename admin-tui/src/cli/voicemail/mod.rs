@@ -43,6 +43,21 @@ pub enum MailboxVerb {
         /// Destination extension or queue
         to: String,
     },
+    /// Keep a message, so that it does not expire
+    Keep {
+        /// Message ID
+        id: String,
+    },
+    /// Let a kept message expire again, counting from when it was left
+    Unkeep {
+        /// Message ID
+        id: String,
+    },
+    /// Discard a PIN that was set by phone; the site file's PIN applies again
+    ResetPin {
+        /// Extension that owns the voicemail box
+        name: String,
+    },
     /// Delete a message, or delete a greeting to restore the default
     Delete {
         /// Message or greeting ID
@@ -68,6 +83,18 @@ pub fn run(session: &Session, verb: MailboxVerb) -> Result<Exit, Failure> {
         }
         MailboxVerb::Forward { id, to } => {
             client.send(ops::mailbox_forward(&id), &ForwardVoicemail { to })?;
+            session.print("done\n")
+        }
+        MailboxVerb::Keep { id } => {
+            client.call(ops::mailbox_keep(&id))?;
+            session.print("done\n")
+        }
+        MailboxVerb::Unkeep { id } => {
+            client.call(ops::mailbox_unkeep(&id))?;
+            session.print("done\n")
+        }
+        MailboxVerb::ResetPin { name } => {
+            client.call(ops::mailbox_reset_pin(&name))?;
             session.print("done\n")
         }
         MailboxVerb::Delete { id } => {

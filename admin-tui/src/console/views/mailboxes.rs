@@ -64,9 +64,21 @@ pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     }
     let mut mailboxes = look.model.mailboxes.iter();
     let own = mailboxes.find(|one| one.name == name);
-    if let Some(greeting) = own.and_then(|one| one.greeting.as_deref()) {
-        let line = plain(look.translate("personal greeting"));
-        lines.push(line.of(TargetKind::Message, greeting));
+    if let Some(own) = own {
+        for (label, greeting) in [
+            (look.translate("personal greeting"), &own.greeting),
+            (look.translate("busy greeting"), &own.busy_greeting),
+            (
+                look.translate("temporary greeting"),
+                &own.temporary_greeting,
+            ),
+        ] {
+            lines.extend(
+                greeting
+                    .as_deref()
+                    .map(|id| plain(label).of(TargetKind::Message, id)),
+            );
+        }
     }
     lines
 }
@@ -74,7 +86,11 @@ pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
 /// True if this is the greeting that the owner of a mailbox has spoken.
 pub fn is_greeting(model: &Model, id: &str) -> bool {
     let mut mailboxes = model.mailboxes.iter();
-    mailboxes.any(|one| one.greeting.as_deref() == Some(id))
+    mailboxes.any(|one| {
+        [&one.greeting, &one.busy_greeting, &one.temporary_greeting]
+            .iter()
+            .any(|greeting| greeting.as_deref() == Some(id))
+    })
 }
 
 /// A message, or a greeting.

@@ -19,6 +19,15 @@ operations! {
     /// Forwards a voicemail to another voicemail box.
     mailbox_forward(id): POST "/v1/messages/{id}/forward" body(ForwardVoicemail) -> _,
         "mailbox forward" [Queues, No, Own], Standard, errors [404, 409, 503];
+    /// Keeps a voicemail, so that it does not expire. An erasure still deletes it.
+    mailbox_keep(id): PUT "/v1/messages/{id}/keep" -> _,
+        "mailbox keep" [Queues, No, Own], Standard, errors [404, 409, 503];
+    /// Lets a kept voicemail expire again. Its age counts from when it was left.
+    mailbox_unkeep(id): DELETE "/v1/messages/{id}/keep" -> _,
+        "mailbox unkeep" [Queues, No, Own], Standard, errors [404, 409, 503];
+    /// Discards an extension's voicemail PIN that was set by phone, and lifts the lockout. The site file's PIN applies again.
+    mailbox_reset_pin(name): DELETE "/v1/mailboxes/{name}/pin" -> _,
+        "mailbox reset-pin" [No, No, No], Standard, errors [404, 409, 503];
     /// Deletes a voicemail or a recorded personal greeting.
     mailbox_delete(id): DELETE "/v1/messages/{id}" -> _,
         "mailbox delete" [Queues, No, Own], Standard, errors [404, 503];

@@ -1,13 +1,13 @@
-//! Voicemail. An extension's is for its agent and administrators, a queue's for its supervisors.
+//! Voicemail. An extension's is for its agent and administrators, a queue's for its supervisors, and a shared box also for its members.
 
 use axum::Json;
 use strowger_api as api;
 use strowger_core::ids::{MailboxName, RecordingId};
 use strowger_core::security::access::Role;
-use strowger_core::site::MailboxOwner;
+use strowger_core::site::{MailboxOwner, MailboxSpec};
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
-use strowger_core::voicemail::mailbox::VoicemailRow;
+use strowger_core::voicemail::mailbox::{GreetingKind, VoicemailRow};
 
 use super::Reader;
 use crate::error::ApiError;
@@ -27,7 +27,7 @@ impl Reader {
         };
         let site = state.site(&tenant);
         let all = site.into_iter().flat_map(|site| &site.mailboxes.all);
-        let all = all.filter(|(_, spec)| may_hear(&state, self, &spec.owner));
+        let all = all.filter(|(_, spec)| may_hear(&state, self, spec));
         let shown = all.map(|(name, spec)| {
             let key = (tenant.clone(), name.clone());
             let counts = state.voicemail_counts(&key);
@@ -38,13 +38,21 @@ impl Reader {
                 MailboxOwner::Extension(_) => "extension",
                 MailboxOwner::Queue(_) => "queue",
             };
+            let greeting = |kind| {
+                state
+                    .personal_greeting(&key, kind)
+                    .map(|row| row.id.to_string())
+            };
             api::Mailbox {
                 name: name.to_string(),
                 of: of.to_owned(),
                 new: count(counts.new),
                 heard: count(counts.heard),
                 lost: count(silent.count()),
-                greeting: state.personal_greeting(&key).map(|row| row.id.to_string()),
+                greeting: greeting(GreetingKind::Unavailable),
+                busy_greeting: greeting(GreetingKind::Busy),
+                temporary_greeting: greeting(GreetingKind::Temporary),
+                pin_changed: state.changed_voicemail_pin(&key).is_some(),
             }
         });
         shown.collect()
@@ -57,12 +65,12 @@ impl Reader {
         let key = tenant(&state).map(|tenant| (tenant, MailboxName::from(name.as_str())));
         let key = key.filter(|key| {
             let spec = state.mailbox_spec(key);
-            spec.is_some_and(|spec| may_hear(&state, self, &spec.owner))
+            spec.is_some_and(|spec| may_hear(&state, self, spec))
         });
         let Some(key) = key else {
             let site = tenant(&state).and_then(|tenant| state.site(&tenant));
             let all = site.into_iter().flat_map(|site| &site.mailboxes.all);
-            let own = all.filter(|(_, spec)| may_hear(&state, self, &spec.owner));
+            let own = all.filter(|(_, spec)| may_hear(&state, self, spec));
             let own: Vec<&str> = own.map(|(name, _)| name.as_str()).collect();
             return Err(ApiError::unknown_name("mailbox", &name, own.into_iter()));
         };
@@ -84,15 +92,21 @@ impl Reader {
         let row = message.and_then(|message| state.voicemail_or_greeting(message));
         let row = row.filter(|row| {
             let spec = state.mailbox_spec(&(row.tenant.clone(), row.mailbox.clone()));
-            spec.is_some_and(|spec| may_hear(&state, self, &spec.owner))
+            spec.is_some_and(|spec| may_hear(&state, self, spec))
         });
         row.cloned()
             .ok_or_else(|| ApiError::not_found(format!("voicemail {id}")))
     }
 }
 
+/// True if the bearer has access as the box's owner or as a member.
+fn may_hear(state: &State, bearer: &Principal, spec: &MailboxSpec) -> bool {
+    let mut members = spec.members.iter().cloned().map(MailboxOwner::Extension);
+    acts_for(state, bearer, &spec.owner) || members.any(|member| acts_for(state, bearer, &member))
+}
+
 /// True if the bearer may hear the messages of this extension or queue.
-fn may_hear(state: &State, bearer: &Principal, owner: &MailboxOwner) -> bool {
+fn acts_for(state: &State, bearer: &Principal, owner: &MailboxOwner) -> bool {
     match owner {
         _ if bearer.role == Role::Admin => true,
         MailboxOwner::Queue(queue) => bearer
@@ -120,5 +134,6 @@ fn shown(row: &VoicemailRow, lost: bool) -> api::VoicemailMessage {
         length_ms: row.length_ms(),
         heard_at: row.heard_at.map(TimeMs::rfc3339),
         lost,
+        kept: row.is_kept,
     }
 }

@@ -101,6 +101,11 @@ impl Editor {
             .values()
             .filter_map(|user| user.access.agent.clone())
             .collect();
+        // A member's extension gives access to the shared box.
+        let boxes = active.site.mailboxes.all.values();
+        editor
+            .with_voicemail
+            .extend(boxes.flat_map(|spec| &spec.members).cloned());
         for row in state.messages.values() {
             let number = row.mailbox.as_str();
             if row.removal.is_none() {

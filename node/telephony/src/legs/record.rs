@@ -6,14 +6,16 @@ use std::time::Duration;
 use strowger_actors::ports::{AudioSaveResult, LegEvent};
 use strowger_core::ids::{LegId, RecordingId};
 use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::limits::RECORDING_COPIES;
+use strowger_core::limits::{MESSAGE_SAVED_MS, RECORDING_COPIES};
 use strowger_core::recording::RecordedLegs;
+use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
 use strowger_core::voicemail::mailbox::CallerRecording;
 use strowger_platform::alarms::wall;
 use strowger_recording::catalog::Catalog;
 use strowger_recording::layout::{Layout, RATE};
-use strowger_recording::writer::{self, has_voice};
+use strowger_recording::vad::{self, Content};
+use strowger_recording::writer;
 use tracing::warn;
 
 use super::super::Shared;
@@ -67,6 +69,14 @@ impl NodeLegs {
         let key = writer::recording_key(tape.recording, tape.epoch);
         self.shared.recorder.stop(key);
         listen::mute(&self.shared, tape);
+        if tape.silence_ms.is_some() {
+            let screening = screen_voicemail(Arc::clone(&self.shared), tape.recording);
+            // After that, the state machine delivers the message unscreened.
+            tokio::spawn(tokio::time::timeout(
+                Duration::from_millis(MESSAGE_SAVED_MS),
+                screening,
+            ));
+        }
         self.shared.recordings.untrack_silence(tape.recording);
     }
 
@@ -106,40 +116,73 @@ impl NodeLegs {
             let kept = AudioSaveResult {
                 recording,
                 is_safe: copied.is_ok(),
-                is_silent: is_answer && is_silent(&catalog, recording).await,
+                is_silent: match vad::classify(&catalog, recording, end).await {
+                    Content::Speech => false,
+                    Content::Silence => true,
+                    Content::Incomplete => is_answer,
+                },
             };
             report_event(&shared, leg, LegEvent::SoundKept(kept));
         });
     }
 }
 
-/// True if nobody is heard in a recording, or there is no sound of it on any node.
-async fn is_silent(catalog: &Catalog, id: RecordingId) -> bool {
-    let layout = Layout::find(&catalog.cluster, id).await;
-    let mut at = 0;
-    while at < layout.samples {
-        let stretch = layout.playback_range(at);
-        if has_voice(&layout.mono_audio(catalog, id, &stretch).await) {
-            return false;
+/// Checks a voicemail for speech if its caller does not wait for the confirmation.
+async fn screen_voicemail(shared: Arc<Shared>, message: RecordingId) {
+    let end = loop {
+        tokio::time::sleep(limits::MESSAGE_LOOK).await;
+        let state = shared.state.read();
+        let mut in_progress = state
+            .calls
+            .values()
+            .filter_map(|call| call.caller_recording().or(call.replicating_recording()));
+        if in_progress.any(|spoken| spoken.recording == message) {
+            continue;
         }
-        at = stretch.end;
+        match state.voicemail_or_greeting(message) {
+            Some(row) if row.is_unscreened => break row.length_ms() * (RATE / 1_000),
+            _ => return,
+        }
+    };
+    // Audio that is still missing then makes the recording incomplete, and it is delivered.
+    let _ =
+        tokio::time::timeout(limits::MESSAGE_WRITTEN, wait_written(&shared, message, end)).await;
+    let catalog = Catalog::new(&shared.cluster, &shared.vault);
+    let is_silent = vad::classify(&catalog, message, end).await == Content::Silence;
+    let verdict = Command::VoicemailScreened { message, is_silent };
+    if let Err(why) = shared
+        .commands
+        .propose(&verdict, limits::MESSAGE_COPIED)
+        .await
+    {
+        warn!(recording = %message, %why, "cannot commit the screening of a voicemail");
     }
-    true
 }
 
-/// Waits until the sound of a recording is here up to this sample, and another node has all of it too.
-async fn has_copies(shared: &Arc<Shared>, id: RecordingId, end: u64) {
+/// Waits until this node has a recording up to sample `end`.
+async fn wait_written(shared: &Arc<Shared>, id: RecordingId, end: u64) {
     loop {
         let own = Arc::clone(&shared.recordings);
         let places = tokio::task::spawn_blocking(move || own.store().chunks(id)).await;
         let places = places.unwrap_or_default().into_iter();
         let ends = places.map(|(_, place)| place.at + u64::from(place.samples));
-        if ends.max().unwrap_or(0) + TOLERATED >= end {
-            let holders = Layout::find(&shared.cluster, id).await.holders().len();
-            let nodes = shared.state.read().nodes.len();
-            if holders >= RECORDING_COPIES.min(nodes) {
-                return;
-            }
+        let is_written = ends.max().unwrap_or(0) + TOLERATED >= end;
+        // Also after the last check: a final chunk shorter than the tolerance may be on its way.
+        tokio::time::sleep(limits::MESSAGE_LOOK).await;
+        if is_written {
+            return;
+        }
+    }
+}
+
+/// Waits until the sound of a recording is here up to this sample, and another node has all of it too.
+async fn has_copies(shared: &Arc<Shared>, id: RecordingId, end: u64) {
+    wait_written(shared, id, end).await;
+    loop {
+        let holders = Layout::find(&shared.cluster, id).await.holders().len();
+        let nodes = shared.state.read().nodes.len();
+        if holders >= RECORDING_COPIES.min(nodes) {
+            return;
         }
         tokio::time::sleep(limits::MESSAGE_LOOK).await;
     }

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use strowger_actors::wake::WakeHub;
-use strowger_core::ids::{Extension, LegId, MailboxName, NodeId};
+use strowger_core::ids::{Extension, LegId, NodeId};
 use strowger_core::pbx::blf::BlfToggle;
 use strowger_core::pbx::rules::presence::{ExtensionActivity, ExtensionCall, ExtensionState};
 use strowger_core::pbx::subscription::{Subscribe, SubscriptionKey, SubscriptionRow};
@@ -315,14 +315,11 @@ impl<'l> Look<'l> {
     fn sight(&self, row: &SubscriptionRow) -> LampState {
         let package = EventPackage::from_event(&row.event);
         if package == Some(EventPackage::Messages) {
-            let mailbox = MailboxName::from(self.watched.1.as_str());
             return LampState {
                 activity: ExtensionActivity::default(),
                 is_away: false,
                 is_dnd: false,
-                messages: self
-                    .state
-                    .voicemail_counts(&(self.watched.0.clone(), mailbox)),
+                messages: self.state.mwi_counts(self.watched),
             };
         }
         // Lamps do not show whether there is a phone.

@@ -120,6 +120,14 @@ impl State {
         if let Some(peer) = call.peers(other.leg).next() {
             return self.party_at(call, peer).number;
         }
+        // Voicemail has answered the consult, so the extension does not ring again.
+        if let Stage::VoicemailDeposit(deposit) = &call.stage
+            && deposit.mailbox.as_str() == call.to
+            && self.has_mailbox(&(call.tenant.clone(), call.to.as_str().into()))
+            && self.has_level(3)
+        {
+            return format!("mailbox:{}", deposit.mailbox);
+        }
         let passed_on = call.transfers.last().and_then(|last| match last.progress {
             TransferProgress::Rings => Some(last.to.clone()),
             TransferProgress::Returns(_) => Some(last.by.clone()),

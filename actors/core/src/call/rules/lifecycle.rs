@@ -92,6 +92,7 @@ impl State {
             &arrived.from,
             self.without_agent_number(&arrived.to),
         );
+        let destination = self.or_direct_voicemail(site, &arrived.from, &arrived.to, destination);
         if arrived.from.trunk.is_some()
             && matches!(
                 destination,
@@ -299,6 +300,7 @@ impl State {
                     prompt,
                     digits,
                 } => self.save_partial_digits(id, (leg, prompt), digits),
+                Observation::NewPin { prompt, hash, .. } => self.new_pin_entered(id, prompt, hash),
                 Observation::SoundKept {
                     recording,
                     is_safe,

@@ -328,7 +328,11 @@ impl State {
         }
         self.cancel_ringing_legs(id);
         let mailbox = Script::Mailbox(MailboxName::from(key.1.as_str()));
-        self.route_to_ivr(id, mailbox).is_none()
+        let is_routed = self.route_to_ivr(id, mailbox).is_none();
+        if is_routed && when == ForwardWhen::Busy {
+            self.play_busy_greeting(id);
+        }
+        is_routed
     }
 
     /// Rings the phones of an extension, or goes where it forwards the call. `via` says how the

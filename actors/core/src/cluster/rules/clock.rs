@@ -313,6 +313,7 @@ fn timescale(deadline: &Deadline) -> Timescale {
         | Deadline::CasesOf(..)
         | Deadline::Merge(..)
         | Deadline::ImportUndo(..)
+        | Deadline::Voicemail(_)
         | Deadline::DurationWarning(..)
         | Deadline::Duration(..)
         | Deadline::Loans

@@ -482,7 +482,7 @@ impl State {
             self.release_flow_recording_quota(row.spoken_ms());
             self.writer(rows).delete(Table::Recording, &key);
             // A mailbox lists no message without sound.
-            if let Some(key) = self.voicemail(id).map(VoicemailRow::key) {
+            if let Some(key) = self.recorded_voicemail(id).map(VoicemailRow::key) {
                 self.delete_voicemail(&key);
                 self.count_erased(Table::Message).deleted += 1;
             }

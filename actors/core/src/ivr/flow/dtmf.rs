@@ -127,6 +127,10 @@ impl DigitCollector {
             Some(ExpectedInput::Only(wanted)) => {
                 (*wanted == Some(key)).then(|| self.done(MenuAnswer::Key(key)))
             }
+            Some(ExpectedInput::AnyOf(digits)) => digits
+                .contains(key.as_char())
+                .then(|| self.done(MenuAnswer::Key(key))),
+            Some(ExpectedInput::Pin(_)) => self.type_digit(key, limits::ANSWER_DIGITS, Use::Secret),
             Some(ExpectedInput::Digits(most)) => self.type_digit(key, *most, Use::Value),
             Some(ExpectedInput::Code(code)) => self.type_digit(key, code.len(), Use::Code(code)),
             Some(ExpectedInput::Secret(asked)) => {
@@ -147,7 +151,7 @@ impl DigitCollector {
         if *expects == ExpectedInput::LookUp {
             return None;
         }
-        if let ExpectedInput::Only(_) = expects {
+        if let ExpectedInput::Only(_) | ExpectedInput::AnyOf(_) = expects {
             self.early.clear();
         }
         while let Some(key) = self.early.pop_front() {
@@ -166,10 +170,12 @@ impl DigitCollector {
             ExpectedInput::Digits(most) => (*most, Use::Value),
             ExpectedInput::Code(code) => (code.len(), Use::Code(code)),
             ExpectedInput::Secret(asked) => (asked.check.most, Use::Secret),
+            ExpectedInput::Pin(_) => (limits::ANSWER_DIGITS, Use::Secret),
             // Digits were typed for another question, which may have been for a code.
             ExpectedInput::Nothing
             | ExpectedInput::Key
             | ExpectedInput::Only(_)
+            | ExpectedInput::AnyOf(_)
             | ExpectedInput::Outdated
             | ExpectedInput::LookUp => (limits::ANSWER_DIGITS, Use::Code(NO_CODE)),
         };

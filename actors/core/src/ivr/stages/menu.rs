@@ -19,6 +19,7 @@ use crate::site::{Script, Site};
 use crate::state::State;
 use crate::time::TimeMs;
 use crate::voicemail::mailbox::MailboxAudio;
+use crate::voicemail::prompts::VoicemailPrompt;
 
 impl StageHandler for Ivr {
     fn state(&self, _call: &CallRow) -> CallState {
@@ -264,7 +265,7 @@ impl State {
     /// The keys that answer the present prompt of a mailbox.
     fn mailbox_expects(&self, call: &CallRow) -> Option<ExpectedInput> {
         match &call.stage {
-            Stage::VoicemailDeposit(leaving) => Some(leaving.expected_digits()),
+            Stage::VoicemailDeposit(leaving) => Some(self.deposit_expected_digits(call, leaving)),
             Stage::VoicemailRetrieval(collecting) => {
                 Some(self.retrieval_expected_digits(call, collecting))
             }
@@ -287,7 +288,12 @@ impl State {
         // An answer to an earlier prompt may come twice.
         if is_callers && call.prompts == prompt {
             match call.stage.clone() {
-                Stage::VoicemailDeposit(leaving) => self.handle_deposit_input(id, leaving, answer),
+                Stage::VoicemailDeposit(leaving) => {
+                    let has_left = self.zero_out(id, &leaving, answer);
+                    if !has_left {
+                        self.handle_deposit_input(id, leaving, answer);
+                    }
+                }
                 Stage::VoicemailRetrieval(collecting) => {
                     self.handle_retrieval_input(id, collecting, answer)
                 }
@@ -298,7 +304,7 @@ impl State {
     }
 
     /// Two nodes have what the caller has spoken, or that could not be reached in time. `is_silent` says that
-    /// the caller of a flow has said nothing.
+    /// the recording has no speech.
     pub(crate) fn audio_replicated(
         &mut self,
         id: CallId,
@@ -309,9 +315,18 @@ impl State {
             let saves = call.replicating_recording();
             saves.is_some_and(|spoken| spoken.recording == recording)
         });
+        let discards = is_silent && self.has_level(3);
         match call.map(|call| call.stage.clone()) {
             Some(Stage::VoicemailDeposit(leaving)) => {
+                self.finish_screening(recording, discards);
+                if discards {
+                    return self.last_words(id, leaving, VoicemailPrompt::Silent);
+                }
                 self.announce_deposit_result(id, leaving, is_safe)
+            }
+            Some(Stage::VoicemailRetrieval(collecting)) if discards => {
+                self.finish_greeting(id, false);
+                self.offer_mailbox_options(id, collecting, vec![VoicemailPrompt::Silent]);
             }
             Some(Stage::VoicemailRetrieval(collecting)) => {
                 self.announce_greeting_result(id, collecting, is_safe)

@@ -15,7 +15,7 @@ use crate::recording::RecordingRow;
 use crate::site::{RecordStep, RecordingOwner};
 use crate::state::{Deadline, State};
 use crate::time::TimeMs;
-use crate::voicemail::mailbox::{CallerRecording, VoicemailRow};
+use crate::voicemail::mailbox::{CallerRecording, GreetingKind, VoicemailRow};
 
 impl SpokenAnswer {
     /// The recording.
@@ -236,6 +236,8 @@ impl State {
     /// The caller has left the step: the record of the call names the recording, and a mailbox gets its
     /// message. If that is full by now, the recording stays with the call alone.
     fn keep_words(&mut self, id: CallId, spoken: SpokenAnswer) {
+        // A recording that the caller has finished was screened by its step.
+        let is_unscreened = !spoken.speaking.is_done && self.has_level(3);
         let Some(spoken) = self.finish_words(id, spoken) else {
             return;
         };
@@ -271,6 +273,9 @@ impl State {
             is_to_mail: false,
             is_lost: false,
             removal: None,
+            greeting: GreetingKind::default(),
+            is_kept: false,
+            is_unscreened,
         };
         if self.store_voicemail(message) {
             self.release_flow_recording_quota(spoken.room_ms);

@@ -15,6 +15,7 @@ use crate::site::Site;
 use crate::state::engine::store::phone_secret;
 use crate::state::{Deadline, State};
 use crate::voicemail::mailbox::VoicemailRow;
+use crate::voicemail::pin::VoicemailPinRow;
 
 impl RemovedContent {
     /// True if `site` has every object to which the row belongs.
@@ -28,6 +29,13 @@ impl RemovedContent {
             Self::User(row) => row.access.has_owner_in(site),
             Self::Progress(row) => site_jobs(site).any(|duty| duty == row.duty),
             Self::Hours(row) => site.hours.contains_key(&row.times.name),
+            Self::VoicemailPin(row) => {
+                has(&row.extension)
+                    && site
+                        .mailboxes
+                        .all
+                        .contains_key(&row.extension.as_str().into())
+            }
         }
     }
 
@@ -46,12 +54,12 @@ impl RemovedContent {
                     .all(|name| resumes(NameKind::Client, name.as_str()))
         };
         match self {
-            Self::Forwarding(row) => tenures.resumes(
-                NameKind::Extension,
-                row.extension.as_str(),
-                version,
-                |term| term.custody,
-            ),
+            Self::Forwarding(ForwardingRow { extension, .. })
+            | Self::VoicemailPin(VoicemailPinRow { extension, .. }) => {
+                tenures.resumes(NameKind::Extension, extension.as_str(), version, |term| {
+                    term.custody
+                })
+            }
             Self::Usage(row) => has(&row.extension),
             Self::Phone(row, _) => row.spec.extensions.iter().all(has),
             Self::Token(row) => grants(&row.spec),
@@ -85,6 +93,11 @@ impl State {
             .values()
             .filter(|row| row.access.tenant == *tenant);
         all.extend(users.cloned().map(Box::new).map(RemovedContent::User));
+        let pins = self
+            .voicemail_pins
+            .values()
+            .filter(|row| row.tenant == *tenant);
+        all.extend(pins.cloned().map(RemovedContent::VoicemailPin));
         if leaving == RemovalMode::Forgotten {
             let forwarding = self.forwarding.values().filter(|row| row.tenant == *tenant);
             all.extend(forwarding.cloned().map(RemovedContent::Forwarding));
@@ -113,6 +126,10 @@ impl State {
             {
                 *secret = self.sealed_secret(rows, &(tenant.clone(), phone_secret(row.spec.mac)));
             }
+            if let RemovedContent::VoicemailPin(row) = &content {
+                self.voicemail_pins
+                    .remove(&(tenant.clone(), row.extension.clone()));
+            }
             self.retain_row(tenant, removal, content);
         }
     }
@@ -140,6 +157,11 @@ impl State {
             (agent.calls, agent.talk_ms) = (0, 0);
         }
         let key = (tenant.clone(), Extension::from(handover.name));
+        if handover.kind == NameKind::Extension
+            && let Some(row) = self.voicemail_pins.remove(&key)
+        {
+            self.retain_row(tenant, removal, RemovedContent::VoicemailPin(row));
+        }
         if handover.kind == NameKind::Extension
             && let Some(row) = self.forwarding.get(&key).cloned()
         {
@@ -184,6 +206,11 @@ impl State {
             RemovedContent::Usage(row) => self.usage.insert(row),
             RemovedContent::Progress(row) => self.progress.insert(row),
             RemovedContent::Hours(row) => self.hours.insert(row),
+            RemovedContent::VoicemailPin(row) => {
+                // A PIN that the same owner has set since then stays.
+                let key = (row.tenant.clone(), row.extension.clone());
+                self.voicemail_pins.get_or_insert_with(&key, || row);
+            }
             RemovedContent::User(row) => {
                 if self.users.values().any(|other| other.collides_with(&row)) {
                     self.batch.secrets.push((row.totp_secret(), None));

@@ -261,9 +261,14 @@ impl State {
             Some((key.0.clone(), agent.extension.clone()?))
         });
         let phones = self.registrations.changed().cloned();
-        let messages = self.messages.changed().map(|(tenant, mailbox, _)| {
-            let extension = Extension::from(mailbox.as_str());
-            (tenant.clone(), extension)
+        let messages = self.messages.changed().flat_map(|(tenant, mailbox, _)| {
+            let spec = self
+                .site(tenant)
+                .and_then(|site| site.mailboxes.all.get(mailbox));
+            let members = spec.into_iter().flat_map(|spec| &spec.members).cloned();
+            members
+                .chain([Extension::from(mailbox.as_str())])
+                .map(move |extension| (tenant.clone(), extension))
         });
         let calls = self.calls.changed().filter_map(|id| self.calls.get(id));
         let slots = calls.filter_map(|call| {

@@ -157,7 +157,7 @@ impl State {
     pub(crate) fn route_dialled(&self, tenant: &TenantId, from: &Caller, to: &str) -> Destination {
         let is_open = |hours: &HoursName| self.is_open(tenant, hours);
         match self.site(tenant) {
-            Some(site) => route(site, is_open, from, to),
+            Some(site) => self.or_direct_voicemail(site, from, to, route(site, is_open, from, to)),
             None => Destination::Refused(Cause::UNKNOWN_NUMBER),
         }
     }

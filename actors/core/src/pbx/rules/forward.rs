@@ -187,7 +187,8 @@ impl State {
             return Destination::Refused(Cause::FORBIDDEN);
         };
         let from = Caller::from_extension(by.clone());
-        route(site, |hours| self.is_open(tenant, hours), &from, to)
+        let routed = route(site, |hours| self.is_open(tenant, hours), &from, to);
+        self.or_direct_voicemail(site, &from, to, routed)
     }
 
     /// True if a caller has left this queue within the present command.

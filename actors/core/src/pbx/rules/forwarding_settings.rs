@@ -69,9 +69,9 @@ impl State {
     fn check_forward(&self, key: &TenantKey<Extension>, to: &str) -> Result<(), Rejection> {
         let extension = &key.1;
         let from = Caller::from_extension(extension.clone());
-        let leads_to = self
-            .site(&key.0)
-            .map(|site| route(site, |_| true, &from, to));
+        let leads_to = self.site(&key.0).map(|site| {
+            self.or_direct_voicemail(site, &from, to, route(site, |_| true, &from, to))
+        });
         let why = match leads_to {
             _ if to.len() > limits::FORWARD_BYTES => "the number is too long".to_owned(),
             Some(Destination::Extension(own)) if own == *extension => {

@@ -88,6 +88,7 @@ impl State {
         let named = named_queue(site, &to).filter(|_| by.extension.is_some() && self.has_level(2));
         let leads_to =
             named.unwrap_or_else(|| route(site, |hours| self.is_open(&tenant, hours), by, &to));
+        let leads_to = self.or_direct_voicemail(site, by, &to, leads_to);
         let is_there = |leg: &LegRow| match &leads_to {
             Destination::Extension(number) => {
                 self.party_at(call, leg).extension.as_ref() == Some(number)

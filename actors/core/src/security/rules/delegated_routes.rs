@@ -30,7 +30,15 @@ impl State {
             let destination = if by.as_str() == to {
                 Destination::Extension(by)
             } else {
-                route(site, |_| true, &Caller::from_extension(by), to)
+                let from = Caller::from_extension(by);
+                let routed = route(site, |_| true, &from, to);
+                let direct = self.or_direct_voicemail(site, &from, to, routed.clone());
+                if direct != routed
+                    && let Destination::Script(Script::Mailbox(owner)) = &direct
+                {
+                    chain.extensions.insert(owner.as_str().into());
+                }
+                direct
             };
             chain.is_external |= matches!(destination, Destination::Trunk { .. });
             if let Destination::Extension(next) = destination

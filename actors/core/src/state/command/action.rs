@@ -392,4 +392,6 @@ pub enum VoicemailChange {
     /// It was sent by e-mail while it was in this mailbox. If it was passed on meanwhile, it is still to be
     /// sent from there.
     Mailed(MailboxName),
+    /// Exempts it from expiry, or ends the exemption.
+    Keep(bool),
 }

@@ -210,6 +210,15 @@ pub enum Observation {
         /// The response.
         response: CarrierResponse,
     },
+    /// The owner of a voicemail box has entered a new PIN.
+    NewPin {
+        /// The leg.
+        leg: LegId,
+        /// The prompt number.
+        prompt: u32,
+        /// The PIN.
+        hash: crate::security::user::PinHash,
+    },
 }
 
 impl Observation {
@@ -242,6 +251,7 @@ impl Observation {
             | Self::MenuAnswered { leg, .. }
             | Self::Bot { leg, .. }
             | Self::DigitsTyped { leg, .. }
+            | Self::NewPin { leg, .. }
             | Self::SoundKept { leg, .. }
             | Self::LegMedia { leg, .. }
             | Self::Admitted { leg }
@@ -262,6 +272,7 @@ impl Observation {
             | Self::Introduced { .. }
             | Self::Amd { .. }
             | Self::Dialled { .. }
+            | Self::NewPin { .. }
             | Self::PinTyped { .. }
             | Self::Admitted { .. }
             | Self::LegHeard { .. } => true,

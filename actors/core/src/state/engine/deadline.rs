@@ -79,6 +79,8 @@ pub enum Deadline {
     SmsParts(u64),
     /// The undo of an import continues.
     ImportUndo(TenantId, crate::ids::ImportRunId),
+    /// A voicemail that no node has screened is delivered.
+    Voicemail(crate::ids::RecordingId),
 }
 
 impl State {
@@ -127,6 +129,7 @@ impl State {
             | Deadline::CasesOf(..)
             | Deadline::Merge(..)
             | Deadline::ImportUndo(..)
+            | Deadline::Voicemail(_)
             | Deadline::Ban(..) => false,
             Deadline::Minute(leg) => !self.bills.contains_key(leg),
             Deadline::DurationWarning(call, leg) | Deadline::Duration(call, leg) => {

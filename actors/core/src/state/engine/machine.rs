@@ -796,6 +796,12 @@ impl State {
                 message,
                 change,
             } => self.change_voicemail_by_id(&tenant, message, change),
+            Command::VoicemailPinReset { tenant, extension } => {
+                self.reset_voicemail_pin(&(tenant, extension))
+            }
+            Command::VoicemailScreened { message, is_silent } => {
+                self.voicemail_screened(rows, message, is_silent)
+            }
             Command::Progress(row) => self.advance_job(rows, row),
             Command::Suspects { node, suspects } => self.ban_suspects(node, suspects),
             Command::BanAdd(new) => self.add_ban(new),
@@ -873,6 +879,7 @@ impl State {
                 self.registration_due(&(tenant, extension));
             }
             Deadline::ImportUndo(tenant, run) => self.batch.undos.push((tenant, run)),
+            Deadline::Voicemail(message) => self.finish_screening(message, false),
             Deadline::Loans => self.expire_loans(),
             Deadline::Conversation(id) => self.batch.conversations.review.extend([id]),
             Deadline::SmsParts(id) => self.expire_sms_parts(id),

@@ -16,9 +16,11 @@ use crate::operations::restore_hold::HeldWork;
 use crate::security::tenure::{NameHandover, NameKind};
 use crate::site::{MailboxOwner, MailboxSpec, Script, Site};
 use crate::state::command::{Rejection, Reply, VoicemailChange};
-use crate::state::{State, TenantKey};
+use crate::state::{Deadline, State, TenantKey};
 use crate::time::TimeMs;
-use crate::voicemail::mailbox::{MailboxAudio, VoicemailCounts, VoicemailKey, VoicemailRow};
+use crate::voicemail::mailbox::{
+    GreetingKind, MailboxAudio, VoicemailCounts, VoicemailKey, VoicemailRow,
+};
 
 impl State {
     /// A mailbox of the site.
@@ -69,6 +71,12 @@ impl State {
             .filter(|row| row.is_message())
     }
 
+    /// The same, even before screening.
+    pub(crate) fn recorded_voicemail(&self, id: RecordingId) -> Option<&VoicemailRow> {
+        self.voicemail_or_greeting(id)
+            .filter(|row| row.is_recorded_message())
+    }
+
     /// The message with this id, or the greeting that the owner of a mailbox has spoken.
     pub fn voicemail_or_greeting(&self, id: RecordingId) -> Option<&VoicemailRow> {
         let mut rows = self.messages.values();
@@ -80,14 +88,16 @@ impl State {
         let in_visit = |visit: &MenuVisit| match &visit.script {
             Script::Mailbox(mailbox) => {
                 let key = (cdr.tenant.clone(), mailbox.clone());
-                let left = self.voicemails_in(&key).filter(|row| row.call == cdr.call);
+                let left = self
+                    .rows_in(&key)
+                    .filter(|row| row.is_recorded_message() && row.call == cdr.call);
                 left.last().map(|row| row.id)
             }
             Script::Fax(_) => None,
             Script::Menu(_) | Script::Flow(_) => {
                 let spoken = visit.keys.iter();
                 let mut spoken = spoken.filter_map(|key| key.parse::<RecordingId>().ok());
-                spoken.find(|id| self.voicemail(*id).is_some())
+                spoken.find(|id| self.recorded_voicemail(*id).is_some())
             }
         };
         cdr.menus.iter().rev().find_map(in_visit)
@@ -159,14 +169,25 @@ impl State {
     }
 
     /// The greeting that the owner of a mailbox has spoken.
-    pub fn personal_greeting(&self, key: &TenantKey<MailboxName>) -> Option<&VoicemailRow> {
-        let is_own = |row: &&VoicemailRow| row.is_greeting && row.ended_at.is_some();
+    pub fn personal_greeting(
+        &self,
+        key: &TenantKey<MailboxName>,
+        kind: GreetingKind,
+    ) -> Option<&VoicemailRow> {
+        let is_own =
+            |row: &&VoicemailRow| row.is_greeting && row.greeting == kind && row.ended_at.is_some();
         self.rows_in(key).find(is_own)
     }
 
-    /// The greeting of a mailbox: the one that its owner has spoken, or that of the site.
-    pub(crate) fn greeting_of(&self, key: &TenantKey<MailboxName>) -> Option<MailboxAudio> {
-        let own = self.personal_greeting(key).filter(|row| !row.is_lost);
+    /// The first of these that exists: the temporary greeting, `kind`, the unavailable greeting, the site's.
+    pub(crate) fn greeting_of(
+        &self,
+        key: &TenantKey<MailboxName>,
+        kind: GreetingKind,
+    ) -> Option<MailboxAudio> {
+        let own = [GreetingKind::Temporary, kind, GreetingKind::Unavailable]
+            .into_iter()
+            .find_map(|kind| self.personal_greeting(key, kind).filter(|row| !row.is_lost));
         let of_site = || self.mailbox_spec(key)?.greeting.map(MailboxAudio::Site);
         own.map(|row| MailboxAudio::Spoken(row.id)).or_else(of_site)
     }
@@ -178,7 +199,13 @@ impl State {
         let Some(lasts_ms) = row.map(|row| now.since(row.left_at)) else {
             return false;
         };
-        if lasts_ms < limits::MESSAGE_MS_MIN {
+        let needs_screening = self.has_level(3) && row.is_some_and(|row| !row.is_greeting);
+        let shortest_ms = if needs_screening {
+            limits::SCREENED_MS_MIN
+        } else {
+            limits::MESSAGE_MS_MIN
+        };
+        if lasts_ms < shortest_ms {
             self.delete_voicemail(key);
             return false;
         }
@@ -187,7 +214,8 @@ impl State {
             return false;
         };
         row.ended_at = Some(now);
-        row.is_to_mail = is_mailed && !row.is_greeting;
+        row.is_to_mail = is_mailed && !row.is_greeting && !needs_screening;
+        row.is_unscreened = needs_screening;
         let row = row.clone();
         self.batch.recordings.push(row.recording());
         if !row.is_greeting {
@@ -203,7 +231,7 @@ impl State {
             return false;
         }
         let row = VoicemailRow {
-            is_to_mail: self.email_of(&mailbox).is_some(),
+            is_to_mail: self.email_of(&mailbox).is_some() && !row.is_unscreened,
             ..row
         };
         self.batch.recordings.push(row.recording());
@@ -216,8 +244,12 @@ impl State {
         true
     }
 
-    /// There is a new message: tells programs, and the agents of a queue.
-    fn message_came(&mut self, row: &VoicemailRow) {
+    /// There is a new message: tells programs, and the agents of a queue, unless it has to be screened first.
+    pub(super) fn message_came(&mut self, row: &VoicemailRow) {
+        if row.is_unscreened {
+            let due = self.meta.now.plus(limits::MESSAGE_SAVED_MS);
+            return self.set_deadline(due, Deadline::Voicemail(row.id));
+        }
         let fields = [
             ("message", Value::from(row.id.to_string())),
             ("from", row.from.number.as_str().into()),
@@ -230,7 +262,10 @@ impl State {
     /// A mailbox has a new greeting: the old one goes.
     pub(crate) fn replace_greeting(&mut self, greeting: &VoicemailKey) {
         let mailbox = (greeting.0.clone(), greeting.1.clone());
-        let is_old = |row: &&VoicemailRow| row.is_greeting && row.id != greeting.2;
+        let kind = self.messages.get(greeting).map(|row| row.greeting);
+        let is_old = |row: &&VoicemailRow| {
+            row.is_greeting && Some(row.greeting) == kind && row.id != greeting.2
+        };
         let old = self.rows_in(&mailbox).filter(is_old);
         let old: Vec<VoicemailKey> = old.map(VoicemailRow::key).collect();
         old.iter().for_each(|key| self.delete_voicemail(key));
@@ -364,7 +399,7 @@ impl State {
         change: VoicemailChange,
     ) -> Reply {
         let row = self.voicemail_or_greeting(id);
-        let Some(row) = row.filter(|row| row.tenant == *tenant) else {
+        let Some(row) = row.filter(|row| row.tenant == *tenant && !row.is_unscreened) else {
             return Reply::Refused(Rejection::NotFound(format!("message {id}")));
         };
         if row.is_greeting && change != VoicemailChange::Remove {
@@ -386,6 +421,11 @@ impl State {
         match change {
             VoicemailChange::Remove => self.delete_voicemail(key),
             VoicemailChange::Heard => self.mark_voicemail_heard(key),
+            VoicemailChange::Keep(is_kept) => {
+                if let Some(row) = self.messages.get_mut(key) {
+                    row.is_kept = is_kept;
+                }
+            }
             VoicemailChange::Mailed(from) => {
                 let row = self.messages.get_mut_quietly(key);
                 if let Some(row) = row.filter(|row| row.mailbox == from) {

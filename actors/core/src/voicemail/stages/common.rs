@@ -13,7 +13,9 @@ use crate::ivr::flow::{ExpectedInput, MenuAnswer};
 use crate::ivr::speech::DtmfDigit;
 use crate::limits;
 use crate::state::{Deadline, State};
-use crate::voicemail::mailbox::{CallerRecording, MailboxAudio, VoicemailKey, VoicemailRow};
+use crate::voicemail::mailbox::{
+    CallerRecording, GreetingKind, MailboxAudio, VoicemailKey, VoicemailRow,
+};
 
 /// Ends what a caller speaks.
 const END: char = '#';
@@ -27,8 +29,8 @@ impl VoiceCapture {
 
 /// A stage in which the caller is in a mailbox, and may speak there.
 pub(crate) trait MailboxStage: Sized {
-    /// True if the caller speaks the greeting of the mailbox there, and no message.
-    const IS_GREETING: bool;
+    /// The greeting that the caller records; `None` for a message.
+    fn recorded_greeting(&self) -> Option<GreetingKind>;
 
     /// The mailbox.
     fn mailbox(&self) -> &MailboxName;
@@ -131,7 +133,7 @@ impl State {
         id: CallId,
         stage: S,
     ) -> Option<S> {
-        let speaking = self.begin_speaking(id, stage.mailbox(), S::IS_GREETING)?;
+        let speaking = self.begin_speaking(id, stage.mailbox(), stage.recorded_greeting())?;
         Some(stage.with_record_phase(speaking, Some(MailboxAudio::Tone)))
     }
 
@@ -161,8 +163,9 @@ impl State {
         &mut self,
         id: CallId,
         mailbox: &MailboxName,
-        is_greeting: bool,
+        greeting: Option<GreetingKind>,
     ) -> Option<VoiceCapture> {
+        let is_greeting = greeting.is_some();
         let (now, recording) = (self.meta.now, RecordingId(self.mint_id()));
         let call = self.calls.get(&id)?;
         let row = VoicemailRow {
@@ -180,6 +183,9 @@ impl State {
             is_to_mail: false,
             is_lost: false,
             removal: None,
+            greeting: greeting.unwrap_or_default(),
+            is_kept: false,
+            is_unscreened: false,
         };
         self.batch.recordings.push(row.recording());
         self.messages.insert(row);

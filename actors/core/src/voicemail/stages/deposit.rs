@@ -12,7 +12,7 @@ use crate::ivr::flow::{ExpectedInput, MenuAnswer};
 use crate::limits;
 use crate::site::Script;
 use crate::state::State;
-use crate::voicemail::mailbox::MailboxAudio;
+use crate::voicemail::mailbox::{GreetingKind, MailboxAudio};
 use crate::voicemail::prompts::VoicemailPrompt;
 
 impl PlaybackStage for VoicemailDeposit {
@@ -33,7 +33,9 @@ impl PlaybackStage for VoicemailDeposit {
 }
 
 impl MailboxStage for VoicemailDeposit {
-    const IS_GREETING: bool = false;
+    fn recorded_greeting(&self) -> Option<GreetingKind> {
+        None
+    }
 
     fn mailbox(&self) -> &MailboxName {
         &self.mailbox
@@ -89,8 +91,20 @@ impl State {
         };
         let words = |what| MailboxAudio::Words(language, vec![what]);
         let (step, hears) = if self.accepts_voicemail_from(id, mailbox) {
-            let greeting = self.greeting_of(&key);
-            let hears = greeting.unwrap_or_else(|| words(VoicemailPrompt::Greeting));
+            let greeting = self.greeting_of(&key, GreetingKind::Unavailable);
+            let hears = greeting.unwrap_or_else(|| {
+                let operator = self
+                    .site(&key.0)
+                    .and_then(|site| site.voicemail_operator(mailbox));
+                let hint = operator.map(|_| VoicemailPrompt::Operator);
+                MailboxAudio::Words(
+                    language,
+                    [VoicemailPrompt::Greeting]
+                        .into_iter()
+                        .chain(hint)
+                        .collect(),
+                )
+            });
             (DepositStep::Greeted, hears)
         } else {
             (DepositStep::Told, words(VoicemailPrompt::Full))
@@ -108,6 +122,19 @@ impl State {
             first.want = DesiredLegState::Answer;
         }
         None
+    }
+
+    /// Switches a caller who has just reached voicemail to the busy greeting, if there is one.
+    pub(crate) fn play_busy_greeting(&mut self, id: CallId) {
+        let call = self.calls.get(&id);
+        let key = call.and_then(|call| Some((call.tenant.clone(), call.mailbox()?.clone())));
+        if let Some(greeting) = key.and_then(|key| self.greeting_of(&key, GreetingKind::Busy))
+            && let Some(call) = self.calls.get_mut(&id)
+            && let Stage::VoicemailDeposit(deposit) = &mut call.stage
+            && deposit.step == DepositStep::Greeted
+        {
+            deposit.hears = Some(greeting);
+        }
     }
 
     /// The caller has pressed a key there, or has heard all of a prompt.
@@ -162,7 +189,12 @@ impl State {
     }
 
     /// The caller hears these words. Then the call ends.
-    fn last_words(&mut self, id: CallId, leaving: VoicemailDeposit, what: VoicemailPrompt) {
+    pub(crate) fn last_words(
+        &mut self,
+        id: CallId,
+        leaving: VoicemailDeposit,
+        what: VoicemailPrompt,
+    ) {
         let hears = Some(MailboxAudio::Words(leaving.language, vec![what]));
         self.leaves(
             id,

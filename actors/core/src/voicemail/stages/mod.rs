@@ -2,5 +2,6 @@
 
 pub(crate) mod common;
 pub(crate) mod deposit;
+pub(crate) mod operator;
 pub(crate) mod preview;
 pub(crate) mod retrieval;

@@ -1,10 +1,11 @@
 //! The owner of a mailbox hears its messages at a phone, new ones first. Keys play a message again, delete it,
 //! call back, or pass it on to another extension; another one lets the owner speak a greeting.
 //!
-//! Invariants: at the phone of another extension nobody hears anything before the right PIN; nobody can try
+//! Invariants: at the phone of another extension only members hear anything before the right PIN; nobody can try
 //! more than a few PINs in an hour, however many calls that takes.
 
 mod dtmf;
+mod options;
 
 use super::common::{MailboxStage, mailbox_audio};
 use crate::call::reconcile::{Audio, CallObserved};
@@ -15,9 +16,11 @@ use crate::call::{CallRow, Cause, DesiredLegState, Disposition};
 use crate::ids::{CallId, Extension, MailboxName};
 use crate::ivr::flow::ExpectedInput;
 use crate::limits;
+use crate::security::tenure::NameKind;
 use crate::site::Script;
 use crate::state::{State, TenantKey};
-use crate::voicemail::mailbox::MailboxAudio;
+use crate::voicemail::mailbox::{GreetingKind, MailboxAudio, VoicemailRow};
+use crate::voicemail::pin::PinEntry;
 use crate::voicemail::prompts::VoicemailPrompt;
 
 impl PlaybackStage for VoicemailRetrieval {
@@ -38,7 +41,9 @@ impl PlaybackStage for VoicemailRetrieval {
 }
 
 impl MailboxStage for VoicemailRetrieval {
-    const IS_GREETING: bool = true;
+    fn recorded_greeting(&self) -> Option<GreetingKind> {
+        Some(self.greeting)
+    }
 
     fn mailbox(&self) -> &MailboxName {
         &self.mailbox
@@ -54,6 +59,11 @@ impl MailboxStage for VoicemailRetrieval {
 }
 
 impl VoicemailRetrieval {
+    /// The boxes whose messages are played.
+    fn boxes(&self) -> impl Iterator<Item = &MailboxName> {
+        std::iter::once(&self.mailbox).chain(&self.shared)
+    }
+
     pub(crate) fn record_phase(&self) -> Option<&VoiceCapture> {
         match &self.step {
             RetrievalStep::Speaks(speaking) => Some(speaking),
@@ -67,6 +77,8 @@ impl VoicemailRetrieval {
             RetrievalStep::Pin
             | RetrievalStep::Choices
             | RetrievalStep::Dials
+            | RetrievalStep::Options
+            | RetrievalStep::NewPin
             | RetrievalStep::NoMore => limits::ANSWER_WAIT_MS,
             RetrievalStep::Counted
             | RetrievalStep::Announced
@@ -97,12 +109,25 @@ impl State {
         of: Option<Extension>,
     ) {
         let now = self.meta.now;
-        let is_own = of.as_ref().is_none_or(|of| *of == at.1);
-        let of = of.unwrap_or_else(|| at.1.clone());
-        let key = (at.0.clone(), MailboxName::from(of.as_str()));
-        let is_extensions = self.has_mailbox(&(at.0.clone(), of));
-        let spec = self.mailbox_spec(&key).filter(|_| is_extensions);
-        let spec = spec.map(|spec| (spec.language, spec.pin.is_some()));
+        let mut shared = self
+            .site(&at.0)
+            .map(|site| site.mailboxes.shared_with(&at.1))
+            .unwrap_or_default();
+        let of = of.filter(|of| *of != at.1);
+        let mailbox = match shared.first() {
+            Some(first) if of.is_none() && !self.has_mailbox(at) => first.clone(),
+            _ => MailboxName::from(of.as_ref().unwrap_or(&at.1).as_str()),
+        };
+        let is_member = shared.contains(&mailbox);
+        shared.retain(|name| of.is_none() && *name != mailbox);
+        let is_own = of.is_none() || is_member;
+        let key = (at.0.clone(), mailbox);
+        let is_extensions = self.has_mailbox(&(at.0.clone(), key.1.as_str().into()));
+        let spec = self
+            .mailbox_spec(&key)
+            .filter(|_| is_extensions || is_member);
+        let has_changed_pin = self.changed_voicemail_pin(&key).is_some();
+        let spec = spec.map(|spec| (spec.language, spec.pin.is_some() || has_changed_pin));
         let answered = self.calls.get_mut(&id).and_then(|call| {
             let first = call.legs.first_mut()?;
             first.want = DesiredLegState::Answer;
@@ -123,6 +148,10 @@ impl State {
             step: RetrievalStep::Counted,
             hears: None,
             failed: 0,
+            greeting: GreetingKind::default(),
+            new_pin: None,
+            shared,
+            is_member,
         };
         if let Some(call) = self.calls.get_mut(&id) {
             call.track_menu_visit(Some(&Script::Mailbox(key.1)), now);
@@ -147,16 +176,61 @@ impl State {
         match collecting.step {
             RetrievalStep::Pin => {
                 let key = (call.tenant.clone(), collecting.mailbox.clone());
+                if let Some(hash) = self.changed_voicemail_pin(&key) {
+                    return ExpectedInput::Pin(PinEntry::Verify(hash.clone()));
+                }
                 let pin = self.mailbox_spec(&key).and_then(|spec| spec.pin.clone());
                 pin.map_or(ExpectedInput::Outdated, ExpectedInput::Code)
             }
+            RetrievalStep::NewPin => ExpectedInput::Pin(match collecting.new_pin.as_deref() {
+                Some(first) => PinEntry::Verify(first.clone()),
+                None => PinEntry::New(pin_salt(call)),
+            }),
             RetrievalStep::Dials => ExpectedInput::Digits(limits::MAILBOX_DIGITS),
             RetrievalStep::Speaks(speaking) => speaking.expected_digits(),
             _ => ExpectedInput::Key,
         }
     }
 
-    pub(crate) fn set_retrieval_stage(&mut self, id: CallId, collecting: VoicemailRetrieval) {
+    /// False once a site change has removed one of the boxes, handed it over, or ended the caller's membership.
+    fn has_retrieval_access(&self, id: CallId, retrieval: &VoicemailRetrieval) -> bool {
+        let Some(call) = self.calls.get(&id) else {
+            return false;
+        };
+        let tenures = self.tenures(&call.tenant);
+        retrieval.boxes().all(|name| {
+            let needs_membership = retrieval.is_member || *name != retrieval.mailbox;
+            let spec = self.mailbox_spec(&(call.tenant.clone(), name.clone()));
+            let caller = call.from.extension.as_ref();
+            tenures.has_custody_of(NameKind::Extension, name.as_str(), id.0)
+                && spec.is_some_and(|spec| {
+                    !needs_membership || caller.is_some_and(|own| spec.members.contains(own))
+                })
+        })
+    }
+
+    fn temporary_greeting(
+        &self,
+        id: CallId,
+        retrieval: &VoicemailRetrieval,
+    ) -> Option<&VoicemailRow> {
+        let key = (
+            self.calls.get(&id)?.tenant.clone(),
+            retrieval.mailbox.clone(),
+        );
+        self.personal_greeting(&key, GreetingKind::Temporary)
+    }
+
+    pub(crate) fn set_retrieval_stage(&mut self, id: CallId, mut collecting: VoicemailRetrieval) {
+        if self.has_level(3)
+            && let Some(MailboxAudio::Words(_, prompts)) = &mut collecting.hears
+        {
+            match prompts.last() {
+                Some(VoicemailPrompt::Choices) => prompts.push(VoicemailPrompt::KeepChoice),
+                Some(VoicemailPrompt::NoMore) => prompts.push(VoicemailPrompt::OptionsChoice),
+                _ => {}
+            }
+        }
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
@@ -171,15 +245,23 @@ impl State {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
-        let key = (call.tenant.clone(), collecting.mailbox.clone());
-        let (new, heard): (Vec<_>, Vec<_>) = self
-            .voicemails_in(&key)
+        let keys: Vec<_> = collecting
+            .boxes()
+            .map(|name| (call.tenant.clone(), name.clone()))
+            .collect();
+        let (new, heard): (Vec<_>, Vec<_>) = keys
+            .iter()
+            .flat_map(|key| self.voicemails_in(key))
             .partition(|message| message.heard_at.is_none());
         let count = |messages: usize| u16::try_from(messages).unwrap_or(u16::MAX);
         let words = VoicemailPrompt::Count {
             new: count(new.len()),
             heard: count(heard.len()),
         };
+        let reminder = self
+            .temporary_greeting(id, &collecting)
+            .map(|_| VoicemailPrompt::TemporaryActive);
+        let words = reminder.into_iter().chain([words]).collect();
         let messages = new.into_iter().chain(heard).map(|message| message.id);
         let collecting = VoicemailRetrieval {
             messages: messages.collect(),
@@ -187,10 +269,7 @@ impl State {
             failed: 0,
             ..collecting
         };
-        self.set_retrieval_stage(
-            id,
-            collecting.with_prompts(RetrievalStep::Counted, vec![words]),
-        );
+        self.set_retrieval_stage(id, collecting.with_prompts(RetrievalStep::Counted, words));
     }
 
     /// The extensions for which a wrong PIN counts: the one at whose phone it is typed, and the one that has
@@ -212,4 +291,10 @@ impl State {
         let mut wrong = rows.map(|row| row.recent_wrong_pins(now));
         wrong.any(|wrong| wrong >= limits::MAILBOX_PINS)
     }
+}
+
+/// A salt has to be unique, not secret.
+fn pin_salt(call: &CallRow) -> [u8; 32] {
+    let unique = [call.id.0, call.started_at.0, call.prompts.into()].map(u64::to_be_bytes);
+    blake3::derive_key("strowger voicemail PIN salt", unique.as_flattened())
 }

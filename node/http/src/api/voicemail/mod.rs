@@ -21,6 +21,9 @@ routes! {
     mailbox_export => download_audio,
     mailbox_play => play,
     mailbox_forward => forward,
+    mailbox_keep => keep,
+    mailbox_unkeep => unkeep,
+    mailbox_reset_pin => reset_pin,
     mailbox_delete => remove,
 }
 
@@ -94,4 +97,32 @@ pub async fn remove(
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let row = reader.find_voicemail(&id)?;
     change(&reader, row, VoicemailChange::Remove).await
+}
+
+pub async fn keep(
+    reader: Reader,
+    Path(id): Path<String>,
+) -> Result<Json<serde_json::Value>, ApiError> {
+    let row = reader.find_voicemail(&id)?;
+    change(&reader, row, VoicemailChange::Keep(true)).await
+}
+
+pub async fn unkeep(
+    reader: Reader,
+    Path(id): Path<String>,
+) -> Result<Json<serde_json::Value>, ApiError> {
+    let row = reader.find_voicemail(&id)?;
+    change(&reader, row, VoicemailChange::Keep(false)).await
+}
+
+pub async fn reset_pin(
+    reader: Reader,
+    Path(name): Path<String>,
+) -> Result<Json<serde_json::Value>, ApiError> {
+    let command = Command::VoicemailPinReset {
+        tenant: reader.site()?.tenant.clone(),
+        extension: name.as_str().into(),
+    };
+    reader.commit(&command).await?;
+    Ok(Json(serde_json::json!({ "name": name })))
 }

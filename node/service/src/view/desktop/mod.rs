@@ -315,11 +315,7 @@ fn new_voicemail(state: &State, site: &Site, agent: &AgentRow) -> u64 {
         .get(&agent.id)
         .and_then(|spec| spec.extension.as_ref());
     home.map_or(0, |home| {
-        count(
-            state
-                .voicemail_counts(&(site.tenant.clone(), home.as_str().into()))
-                .new,
-        )
+        count(state.mwi_counts(&(site.tenant.clone(), home.clone())).new)
     })
 }
 

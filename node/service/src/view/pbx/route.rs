@@ -87,6 +87,7 @@ impl RouteDryRun {
             Some(_) => Destination::Refused(Cause::BLOCKED),
             None => route(site, is_open, from, state.without_agent_number(to)),
         };
+        let destination = state.or_direct_voicemail(site, from, to, destination);
         let outage = outages::treatment(state, site, (from, to), &destination, self.hours.at);
         let happens = outage
             .into_iter()

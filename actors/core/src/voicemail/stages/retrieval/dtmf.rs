@@ -11,7 +11,7 @@ use crate::security::usage::UsageRow;
 use crate::site::Target;
 use crate::state::State;
 use crate::state::command::VoicemailChange;
-use crate::voicemail::mailbox::{MailboxAudio, VoicemailKey};
+use crate::voicemail::mailbox::{GreetingKind, MailboxAudio, VoicemailKey};
 use crate::voicemail::prompts::VoicemailPrompt;
 use crate::voicemail::stages::common::RecordTransition;
 
@@ -32,10 +32,26 @@ impl State {
             | MenuAnswer::Unknown
             | MenuAnswer::Unchecked => None,
         };
+        if self.has_level(3) && !self.has_retrieval_access(id, &collecting) {
+            self.stop_mailbox_recording(id);
+            return self.reject_with_tone(id);
+        }
+        let opens_options = key.map(DtmfDigit::as_char) == Some('0') && self.has_level(3);
         match collecting.step {
+            RetrievalStep::Counted
+            | RetrievalStep::Announced
+            | RetrievalStep::Played
+            | RetrievalStep::Choices
+            | RetrievalStep::NoMore
+                if opens_options =>
+            {
+                self.offer_mailbox_options(id, collecting, Vec::new());
+            }
+            RetrievalStep::Options => self.mailbox_option_chosen(id, collecting, key),
+            RetrievalStep::NewPin => self.new_pin_answered(id, collecting, answer),
             RetrievalStep::Pin => self.pin_answered(id, collecting, answer),
             RetrievalStep::Counted if key.map(DtmfDigit::as_char) == Some('9') => {
-                self.ask_for_greeting(id, collecting);
+                self.ask_for_greeting(id, collecting, GreetingKind::Unavailable);
             }
             RetrievalStep::Counted => self.next_message(id, collecting, Vec::new()),
             RetrievalStep::Announced | RetrievalStep::Played | RetrievalStep::Choices => {
@@ -44,7 +60,7 @@ impl State {
             RetrievalStep::Dials => self.pass_message_on(id, collecting, answer),
             RetrievalStep::NoMore => match key.map(DtmfDigit::as_char) {
                 Some('1') => self.count_messages(id, collecting),
-                Some('9') => self.ask_for_greeting(id, collecting),
+                Some('9') => self.ask_for_greeting(id, collecting, GreetingKind::Unavailable),
                 _ => self.clear_call(id, ANSWERED),
             },
             RetrievalStep::Asked => {
@@ -105,7 +121,13 @@ impl State {
                     collecting.with_prompts(RetrievalStep::Dials, vec![VoicemailPrompt::Dial]),
                 );
             }
-            (Some('9'), _) => self.ask_for_greeting(id, collecting),
+            (Some('6'), _) if self.has_level(3) => {
+                if let Some(row) = self.messages.get_mut(&message) {
+                    row.is_kept = true;
+                }
+                self.next_message(id, after(collecting), vec![VoicemailPrompt::Kept]);
+            }
+            (Some('9'), _) => self.ask_for_greeting(id, collecting, GreetingKind::Unavailable),
             (None, RetrievalStep::Choices) if collecting.failed + 1 >= limits::MAILBOX_TRIES => {
                 self.clear_call(id, ANSWERED);
             }
@@ -226,8 +248,10 @@ impl State {
     fn present_message(&self, id: CallId, collecting: &VoicemailRetrieval) -> Option<VoicemailKey> {
         let tenant = self.calls.get(&id)?.tenant.clone();
         let message = collecting.messages.get(collecting.place)?;
-        let key = (tenant, collecting.mailbox.clone(), *message);
-        self.messages.contains_key(&key).then_some(key)
+        let mut keys = collecting
+            .boxes()
+            .map(|name| (tenant.clone(), name.clone(), *message));
+        keys.find(|key| self.messages.contains_key(key))
     }
 
     /// The next message follows that is still there, behind these words.
@@ -241,6 +265,9 @@ impl State {
         while collecting.place < collecting.messages.len() {
             let key = self.present_message(id, &collecting);
             if let Some(row) = key.and_then(|key| self.messages.get(&key)) {
+                if row.mailbox != collecting.mailbox {
+                    words.push(VoicemailPrompt::Shared);
+                }
                 let number = Some(&row.from.number).filter(|_| !row.from.hidden);
                 words.push(VoicemailPrompt::From(number.cloned().unwrap_or_default()));
                 let next = collecting.with_prompts(RetrievalStep::Announced, words);
@@ -250,10 +277,5 @@ impl State {
         }
         words.push(VoicemailPrompt::NoMore);
         self.set_retrieval_stage(id, collecting.with_prompts(RetrievalStep::NoMore, words));
-    }
-
-    fn ask_for_greeting(&mut self, id: CallId, collecting: VoicemailRetrieval) {
-        let words = vec![VoicemailPrompt::Speak];
-        self.set_retrieval_stage(id, collecting.with_prompts(RetrievalStep::Asked, words));
     }
 }

@@ -1,4 +1,4 @@
-// The voicemail box of the agent's extension.
+// The voicemail box of the agent's extension, and those that it shares.
 
 import { appointment, clock, say } from '../say.js';
 import { DialButton } from './customers.js';
@@ -10,8 +10,11 @@ import { Empty, Failure, IconButton, Lines, html, joined } from './ui.js';
 
 /** The messages, newest first; null without a voicemail box. @type {Search<Voicemail[]>} */
 export const voicemail = new Search(async () => {
-  const [box] = await store.link.search('/v1/mailboxes');
-  return box ? (await store.link.search(`/v1/mailboxes/${encodeURIComponent(box.name)}`)).reverse() : null;
+  const boxes = await store.link.search('/v1/mailboxes');
+  /** @type {Voicemail[]} */
+  const messages = [];
+  for (const box of boxes) messages.push(...await store.link.search(`/v1/mailboxes/${encodeURIComponent(box.name)}`));
+  return boxes.length ? messages.sort((a, b) => Date.parse(b.left_at) - Date.parse(a.left_at)) : null;
 });
 
 /** @type {{id: string, url: string} | null} */

@@ -1,0 +1,48 @@
+//! Voicemail. There is no audio, so screening verdicts are random, and may be late, repeated or missing.
+
+use strowger_core::site::{MailboxOwner, MailboxSpec, NumberSpec, Script, Site, Target};
+use strowger_core::state::State;
+use strowger_core::state::command::{Command, VoicemailChange};
+
+use crate::site::tenant;
+use crate::world::World;
+
+/// The number of the voicemail box.
+pub const NUMBER: &str = "4090";
+const OWNER: &str = "1001";
+
+/// Adds a shared box with an operator.
+pub fn extend(site: &mut Site) {
+    let spec = MailboxSpec {
+        operator: Some(Target::Queue("support".into())),
+        members: ["1002".into()].into(),
+        ..MailboxSpec::for_owner(MailboxOwner::Extension(OWNER.into()))
+    };
+    site.mailboxes.all.insert(OWNER.into(), spec);
+    let number = NumberSpec {
+        target: Target::Script(Script::Mailbox(OWNER.into())),
+        ..site.numbers["4002"].clone()
+    };
+    site.numbers.insert(NUMBER.into(), number);
+}
+
+/// Screens or keeps the latest message, or resets the PIN.
+pub fn change(world: &mut World, state: &State) -> Option<Command> {
+    let row = state.messages.values().next_back()?;
+    let (tenant, message) = (tenant(), row.id);
+    Some(match world.chance.within(0, 5) {
+        0 => Command::VoicemailPinReset {
+            tenant,
+            extension: OWNER.into(),
+        },
+        1 => Command::Message {
+            tenant,
+            message,
+            change: VoicemailChange::Keep(!row.is_kept),
+        },
+        draw => Command::VoicemailScreened {
+            message,
+            is_silent: draw > 3,
+        },
+    })
+}
