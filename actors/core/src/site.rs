@@ -194,6 +194,9 @@ pub struct ExtensionSpec {
     /// Intercom calls ring instead of requesting auto-answer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub no_intercom: bool,
+    /// It is hidden from the phonebook and from dial-by-name.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_unlisted: bool,
     /// Whether its signalling and its sound are encrypted.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub secure: EncryptionPolicy,
@@ -500,6 +503,23 @@ pub struct Provisioning {
     pub lamps: Vec<Target>,
     /// Models with templates of the site's own, by name.
     pub models: BTreeMap<String, PhoneModel>,
+    /// Phones get the company phonebook.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub has_phonebook: bool,
+    /// Its shared contacts, by `NAME` or `CLIENT:NAME`.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub contacts: BTreeMap<String, SharedContact>,
+}
+
+/// A phonebook entry other than an extension.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SharedContact {
+    /// The display name.
+    pub name: String,
+    /// The number as a phone dials it.
+    pub number: String,
+    /// The client whose phones list it.
+    pub client: Option<ClientName>,
 }
 
 /// A model of phones with a template of the site's own.

@@ -233,6 +233,10 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     change(&mut lines, "codes", &own(before), &own(new));
     let own = |site: &Site| fields(&[privacy::PRIVACY], &site.privacy);
     change(&mut lines, "privacy", &own(before), &own(new));
+    let (was, is) = (&before.provisioning.contacts, &new.provisioning.contacts);
+    map(&mut lines, "contact", was, is, |spec| {
+        fields(&[super::contact::CONTACT], spec)
+    });
     let models = |site: &Site| site.provisioning.models.clone();
     map(
         &mut lines,

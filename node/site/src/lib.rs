@@ -16,6 +16,7 @@ mod client;
 mod client_content;
 mod codes;
 mod connector;
+mod contact;
 mod copy;
 mod credential;
 mod crm;

@@ -53,6 +53,12 @@ pub const AUTHORITY_BYTES_MAX: usize = 16 << 10;
 /// phones have some thousand bytes.
 pub const PHONE_FILE_BYTES: usize = 256 << 10;
 
+/// Entries in one phone's phonebook, which is what common desk phones store. Further ones are left out, with a warning.
+pub const PHONEBOOK_ENTRIES: usize = 1_000;
+
+/// The output bytes and fuel that a template gains per phonebook entry, so that no phonebook breaks provisioning.
+pub const PHONEBOOK_ENTRY_BUDGET: usize = 1_024;
+
 /// Work that a template for phones may do: some milliseconds.
 pub const TEMPLATE_FUEL: u64 = 100_000;
 

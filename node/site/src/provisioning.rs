@@ -50,6 +50,12 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
         },
     ).since(1)
     .display_with(|phones| words::list(phones.lamps.iter().map(ToString::to_string))),
+    ProvisioningKey::flag(
+        "phonebook",
+        "true",
+        "gives phones the company phonebook; on Grandstream, Poly and Snom it replaces local contacts",
+        |phones| &mut phones.has_phonebook,
+    ).since(3),
 ];
 
 /// Keys of a model of phones with a template of the site's own.
@@ -84,6 +90,7 @@ impl SiteReader<'_> {
         fill(&[PROVISIONING], self, &mut part, &mut phones)?;
         let all = &mut self.read.site.provisioning;
         (all.networks, all.lamps) = (phones.networks, phones.lamps);
+        all.has_phonebook = phones.has_phonebook;
         Ok(())
     }
 
@@ -143,7 +150,10 @@ impl SiteReader<'_> {
             let what = format!("template \"{}\" is not valid UTF-8", path.value);
             return fault(what, "save it as UTF-8", path.place.clone());
         };
-        let first = Settings::sample();
+        let mut first = Settings::sample();
+        first
+            .phonebook
+            .take_if(|_| !self.read.site.provisioning.has_phonebook);
         let later = Settings {
             password: None,
             ..first.clone()

@@ -140,6 +140,7 @@ pub(super) const EXTENSION: &[ExtensionKey] = &[
     users::CALLER_ID,
 emergency::CALLER_ID,
 super::paging::INTERCOM,
+    super::contact::UNLISTED,
     ExtensionKey::text(
         "contact",
         "\"sip:{id}@192.0.2.60:5080\"",
@@ -348,7 +349,7 @@ pub(super) fn read_site(
     let (credentials, turn) = (parts("credential")?, parts("turn")?);
     let (fields, kinds, cases) = (parts("field")?, parts("kind")?, parts("case")?);
     let (values, segments) = (parts("value")?, parts("segment")?);
-    let campaigns = parts("campaign")?;
+    let (campaigns, contacts) = (parts("campaign")?, parts("contact")?);
     let (clients, reports, webhooks) = (parts("client")?, parts("report")?, parts("webhook")?);
     let provisioning = root.section("provisioning")?;
     let (codes, privacy) = (root.section("codes")?, root.section("privacy")?);
@@ -475,6 +476,7 @@ pub(super) fn read_site(
     );
     reading.read_sections("provisioning", provisioning, SiteReader::provisioning);
     reading.read_sections("phone_model", phone_models, SiteReader::phone_model);
+    reading.read_sections("contact", contacts, SiteReader::shared_contact);
     reading.flow_tests(flow_tests);
     let (read, noted) = reading.finished();
     noted.finish().map_or(Ok(read), Err)
@@ -577,6 +579,7 @@ impl<'a> SiteReader<'a> {
         let of_a_queue = || site.queues.values().find_map(|queue| queue.music);
         site.music = site.music.or_else(of_a_queue);
         limit::apply_defaults(site);
+        read.ineffective.extend(super::contact::warnings(site));
         (read, self.noted)
     }
 

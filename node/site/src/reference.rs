@@ -389,6 +389,13 @@ fn build() -> Reference {
     );
     section(
         into,
+        "[[contact]]",
+        "Shared contacts in the [phonebook](../operators/phonebook.md).",
+        &[super::contact::CONTACT],
+        &strowger_core::site::SharedContact::default(),
+    );
+    section(
+        into,
         "[[phone_model]]",
         "Custom [provisioning templates](../operators/provisioning.md#custom-templates).",
         &[provisioning::PHONE_MODEL],

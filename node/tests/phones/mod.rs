@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::{Bench, SITE, bench, free_port, text_at, upload};
 
 const PHONES: &str = "[provisioning]\nnetworks = [\"127.0.0.0/29\"]\nlamps = [\"queue:main\"]\n\
+    phonebook = true\n[[contact]]\nname = \"Sales & Service\"\nnumber = \"4008\"\n\
     [[phone_model]]\nname = \"own\"\nlike = \"yealink-t4x\"\ntemplate = \"own.cfg\"\n";
 const TEMPLATE: &str = "user={{ login }}\n{% if password %}\nsecret={{ password }}\n{% endif %}\n";
 /// The phone, and another device of its network.
@@ -173,5 +174,40 @@ async fn mistakes_in_a_new_phone_are_explained() {
     assert_eq!(bench.ask("POST", "/v1/phones", Some(&phone)).await.0, 200);
     let (status, _, text) = bench.ask("POST", "/v1/phones", Some(&phone)).await;
     assert!(status == 409 && text.contains("already exists"), "{text}");
+    bench.context.stop.cancel();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_phonebook_is_guarded_like_the_configuration() {
+    let (bench, port) = exchange().await;
+    let linked = "/001565abcdef/phonebook.xml";
+    for (mac, model, path, wanted) in [
+        (
+            "001565abcdef",
+            "yealink-t4x",
+            linked,
+            "<Name>Sales &amp; Service<",
+        ),
+        (
+            "0004f2abcdef",
+            "poly-vvx",
+            "/0004f2abcdef-directory.xml",
+            "<ct>4008<",
+        ),
+    ] {
+        assert_eq!(ask(port, PHONE, "GET", path).await.0, 404);
+        bench
+            .ask("POST", "/v1/phones", Some(&wish(mac, model)))
+            .await;
+        assert_eq!(ask(port, OUTSIDE, "GET", path).await.0, 403);
+        let (_, text) = ask(port, OTHER, "GET", path).await;
+        assert!(text.contains(wanted), "{text}");
+    }
+    let (_, file) = ask(port, PHONE, "GET", "/001565abcdef.cfg").await;
+    assert!(file.contains(&format!("= http://127.0.0.1:{port}{linked}\n")));
+    assert!(
+        password(&file).is_some(),
+        "the phonebook uses up no password"
+    );
     bench.context.stop.cancel();
 }

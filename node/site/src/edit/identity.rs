@@ -55,7 +55,7 @@ pub(super) fn names(section: &Section, values: &Values) -> Vec<String> {
         let dates = strings(values.get("date").or(values.get("file")));
         return dates.iter().map(|date| format!("{hours}:{date}")).collect();
     }
-    if section.name == "outcome"
+    if matches!(section.name, "outcome" | "contact")
         && let Some((client, name)) = string(values, "client").zip(string(values, "name"))
     {
         return vec![format!("{client}:{name}")];
@@ -79,7 +79,7 @@ pub(super) fn assign(section: &Section, table: &mut Table, name: &str, site: &Si
             set("hours", hours);
             set("date", date);
         }
-        ("outcome", Some((client, name)))
+        ("outcome" | "contact", Some((client, name)))
             if site.clients.contains_key(&ClientName::from(client)) =>
         {
             set("name", name);

@@ -5,10 +5,12 @@
 //! | [`models`] | the models: names of files, templates |
 //! | `settings`, `zone` | what a phone is told: lines, service addresses, lamps, time zone |
 //! | [`template`] | turns that into the file of a model |
+//! | [`phonebook`] | the company phonebook, in each vendor's format |
 //! | [`table`] | phones as people write them |
 
 pub(crate) mod feature_keys;
 pub mod models;
+pub mod phonebook;
 mod settings;
 pub mod table;
 pub mod template;

@@ -10,6 +10,7 @@ use strowger_platform::phone_login::login_name;
 use strowger_sip::message::format_host;
 
 use super::models::Model;
+use super::phonebook::{Phonebook, PhonebookEntry};
 use super::zone::{DstRule, DstTransition, Zone};
 use super::{AUTHORITY, Ports};
 use crate::limits;
@@ -51,6 +52,9 @@ pub struct Settings {
     pub messages: String,
     /// The time zone.
     pub zone: Zone,
+    /// The company phonebook, if the site enables it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub phonebook: Option<Phonebook>,
 }
 
 /// A line of a phone.
@@ -153,6 +157,9 @@ impl Settings {
             pickup: site.codes.pickup.clone(),
             messages: site.codes.messages.clone(),
             zone: Zone::from_name(&site.timezone),
+            phonebook: first.and_then(|first| {
+                Phonebook::for_phone(site, phone, SocketAddr::new(first, ports.files))
+            }),
             lines,
             spare,
         })
@@ -197,6 +204,13 @@ impl Settings {
             lamps: vec![lamp(3, "1002"), lamp(4, "4008")],
             pickup: text("*8"),
             messages: text("*97"),
+            phonebook: Some(Phonebook::new(
+                text("192.0.2.10:8088/001565abcdef"),
+                vec![PhonebookEntry {
+                    name: text("Meyer & Sons"),
+                    number: text("+4930123499"),
+                }],
+            )),
             zone: Zone {
                 name: text("Europe/Berlin"),
                 rule: text("CET-1CEST,M3.5.0,M10.5.0/3"),

@@ -27,7 +27,12 @@ pub fn render(
     let mut engine = Environment::new();
     engine.set_undefined_behavior(UndefinedBehavior::SemiStrict);
     engine.set_debug(true);
-    engine.set_fuel(Some(limits::TEMPLATE_FUEL));
+    let entries = settings
+        .phonebook
+        .as_ref()
+        .map_or(0, |book| book.entries.len());
+    let extra = entries * limits::PHONEBOOK_ENTRY_BUDGET;
+    engine.set_fuel(Some(limits::TEMPLATE_FUEL + extra as u64));
     engine.set_recursion_limit(limits::TEMPLATE_DEPTH);
     let syntax = SyntaxConfig::builder()
         .trim_blocks(true)
@@ -43,8 +48,8 @@ pub fn render(
     let template = template.map_err(|error| place(&error))?;
     let text = template.render(Value::from(Serde(settings)));
     let text = text.map_err(|error| place(&error))?;
-    if text.len() > limits::PHONE_FILE_BYTES {
-        let most = limits::PHONE_FILE_BYTES;
+    let most = limits::PHONE_FILE_BYTES + extra;
+    if text.len() > most {
         return Err((1, format!("output exceeds {most} bytes")));
     }
     Ok(text)
@@ -59,9 +64,12 @@ fn words(error: &Error) -> String {
 }
 
 /// A value as it may stand in a file of this form.
-fn escaped(value: &str, form: TemplateEscaping) -> String {
+pub(super) fn escaped(value: &str, form: TemplateEscaping) -> String {
     let mut text = String::with_capacity(value.len());
-    for letter in value.chars().filter(|letter| !letter.is_control()) {
+    // XML 1.0 §2.2 also excludes these two noncharacters.
+    let is_legal =
+        |letter: &char| !letter.is_control() && !matches!(letter, '\u{fffe}' | '\u{ffff}');
+    for letter in value.chars().filter(is_legal) {
         let name = match letter {
             _ if form == TemplateEscaping::Lines => None,
             '&' => Some("amp"),

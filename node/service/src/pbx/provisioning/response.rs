@@ -25,7 +25,7 @@ use strowger_site::phones::models::{
     PhoneVendor, RequestedFile, ResolvedModel, TemplateEscaping, find_model,
 };
 use strowger_site::phones::template::render;
-use strowger_site::phones::{AUTHORITY, Ports, Settings};
+use strowger_site::phones::{AUTHORITY, Ports, Settings, phonebook};
 
 use crate::NodeContext;
 use crate::limits;
@@ -314,6 +314,16 @@ async fn file(
             outcome: Outcome::Settings,
         });
     }
+    if let Some(mac) = phonebook::requested_by(path) {
+        let Caller {
+            site, spec, model, ..
+        } = caller(context, mac, source)?;
+        return Ok(File {
+            text: phonebook::document(&site, &spec, model.model.maker).ok_or(NO_FILE)?,
+            form: TemplateEscaping::Xml,
+            outcome: Outcome::Settings,
+        });
+    }
     let asked = RequestedFile::from_path(path).ok_or(NO_FILE)?;
     if asked.is_shared() {
         return Ok(File {
@@ -322,8 +332,11 @@ async fn file(
             outcome: Outcome::Settings,
         });
     }
-    let caller = caller(context, &asked, source)?;
+    let caller = caller(context, asked.mac, source)?;
     let maker = caller.model.model.maker;
+    if !asked.is_device_config(maker) {
+        return Err(NO_FILE);
+    }
     // Poly phones reset what a file omits, so one without the password would log them out.
     if maker == PhoneVendor::Poly && matches!(caller.password, PasswordAction::None) {
         return Err(NO_FILE);
@@ -363,10 +376,10 @@ async fn file(
     Ok(file)
 }
 
-/// The phone that asks, if the file is its own.
-fn caller(context: &NodeContext, asked: &RequestedFile, source: IpAddr) -> Result<Caller, Denied> {
+/// The phone with this MAC address, if the source may fetch its files.
+fn caller(context: &NodeContext, mac: Mac, source: IpAddr) -> Result<Caller, Denied> {
     let state = context.state.read();
-    let Some(row) = state.phones.get(&asked.mac) else {
+    let Some(row) = state.phones.get(&mac) else {
         drop(state);
         context.phone_files.guesses.count(source);
         return Err(NO_FILE);
@@ -377,13 +390,10 @@ fn caller(context: &NodeContext, asked: &RequestedFile, source: IpAddr) -> Resul
         return Err(OUTSIDE);
     }
     let Some(model) = find_model(site, &row.spec.model) else {
-        let (phone, model) = (asked.mac, &row.spec.model);
+        let (phone, model) = (mac, &row.spec.model);
         tracing::warn!(%phone, model, "phone model is no longer in the site configuration");
         return Err(BROKEN);
     };
-    if !asked.is_device_config(model.model.maker) {
-        return Err(NO_FILE);
-    }
     Ok(Caller {
         spec: row.spec.clone(),
         site: Arc::clone(site),

@@ -58,6 +58,12 @@
 <Enable_DST>0</Enable_DST>
 {% endif %}
 </date>
+{% if phonebook %}
+<xmlContact index="1">
+<Name>Phonebook</Name>
+<Addr>{{ phonebook.url }}</Addr>
+</xmlContact>
+{% endif %}
 </phone>
 <dsskey>
 {# Phones have their keys beside the display, on pages of 6 or more keys, or both. They pass over

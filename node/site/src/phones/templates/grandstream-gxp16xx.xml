@@ -36,5 +36,12 @@
 {# Time zone. #}
 <P64>customize</P64>
 <P246>{{ zone.rule }}</P246>
+{% if phonebook %}
+{# XML phonebook: download over HTTP, path, interval in minutes, replace local entries. #}
+<P330>1</P330>
+<P331>{{ phonebook.path }}</P331>
+<P332>120</P332>
+<P333>1</P333>
+{% endif %}
 </config>
 </gs_provision>

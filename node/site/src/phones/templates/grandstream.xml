@@ -33,5 +33,11 @@
 {% endfor %}
 <item name="dateTime.timezone">customize</item>
 <item name="dateTime.timezone.custom">{{ zone.rule }}</item>
+{% if phonebook %}
+<item name="phonebook.download.mode">EnabledUseHTTP</item>
+<item name="phonebook.download.server">{{ phonebook.path }}</item>
+<item name="phonebook.download.interval">120</item>
+<item name="phonebook.download.removeEditedEntries">Yes</item>
+{% endif %}
 </config>
 </gs_provision>

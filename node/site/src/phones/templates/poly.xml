@@ -48,4 +48,8 @@
 {% endfor %}
 {% endif %}
   {{ dst }}.enable="{{ 1 if zone.summer else 0 }}"/>
+{% if phonebook %}
+{# The phone fetches MAC-directory.xml at startup, which would overwrite local edits. #}
+<dir dir.local.readonly="1"/>
+{% endif %}
 </polycomConfig>

@@ -42,4 +42,12 @@
 <certificate url="{{ authority }}"/>
 </certificates>
 {% endif %}
+{% if phonebook %}
+{# Inline, because a remote directory needs firmware 10.1.178. #}
+<tbook complete="true" e="2">
+{% for entry in phonebook.entries %}
+<item context="active" type="none" index="{{ loop.index0 }}"><name>{{ entry.name }}</name><number>{{ entry.number }}</number></item>
+{% endfor %}
+</tbook>
+{% endif %}
 </settings>

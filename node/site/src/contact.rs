@@ -1,0 +1,101 @@
+//! The phonebook in a site file: `[[contact]]`, and unlisted extensions.
+
+use strowger_core::call::Caller;
+use strowger_core::pbx::dial_plan::{Destination, route};
+use strowger_core::site::{SharedContact, Site};
+use strowger_dialplan::directory::Directory;
+use strowger_dialplan::numbering::{self, Subscriber};
+use strowger_platform::fault::OperatorError;
+
+use super::keys::{ExtensionKey, SiteKey, fill};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_label};
+use super::words;
+use crate::limits;
+use crate::phones::phonebook;
+
+type ContactKey = SiteKey<SharedContact>;
+
+pub(super) const CONTACT: &[ContactKey] = &[
+    ContactKey::manual(
+        "name",
+        "\"City Taxi\"",
+        "display name; unique within a client",
+    )
+    .since(3)
+    .required(),
+    ContactKey::text(
+        "number",
+        "\"+4930123499\"",
+        "number in E.164, or as an extension dials it",
+        |_, contact, text| {
+            let digits = numbering::strip_separators(&text.value).filter(|digits| {
+                numbering::is_number(digits) && digits.len() <= limits::NAME_LETTERS_MAX
+            });
+            let next = "use a number such as +4930123499";
+            contact.number =
+                digits.ok_or_else(|| invalid_value(&text, "a valid phone number", next))?;
+            Ok(())
+        },
+    )
+    .since(3)
+    .required()
+    .display_with(|contact| contact.number.clone()),
+    ContactKey::text(
+        "client",
+        "\"acme\"",
+        "client whose phones list it; by default, the phones of no client",
+        |reading, contact, text| {
+            contact.client = Some(reading.client_named(&text)?);
+            Ok(())
+        },
+    )
+    .since(3)
+    .display_with(|contact| words::optional(contact.client.as_ref())),
+];
+
+pub(super) const UNLISTED: ExtensionKey = ExtensionKey::flag(
+    "unlisted",
+    "true",
+    "hides it from the phonebook and from dial-by-name",
+    |extension| &mut extension.is_unlisted,
+)
+.since(3);
+
+impl SiteReader<'_> {
+    /// Reads `[[contact]]`.
+    pub(super) fn shared_contact(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        let mut contact = SharedContact::default();
+        fill(&[CONTACT], self, &mut part, &mut contact)?;
+        let name = read_label(&mut part, "name")?;
+        contact.name.clone_from(&name.value);
+        let key = match &contact.client {
+            Some(client) => format!("{client}:{}", name.value),
+            None => name.value.clone(),
+        };
+        let known = self.read.site.provisioning.contacts.insert(key, contact);
+        known.map_or(Ok(()), |_| Err(duplicate("contact", &name)))
+    }
+}
+
+/// Entries that phones will not get, or cannot call.
+pub(super) fn warnings(site: &Site) -> Vec<String> {
+    let mut warnings = phonebook::overflow_warnings(site);
+    let contacts = &site.provisioning.contacts;
+    if contacts.is_empty() {
+        return warnings;
+    }
+    if !site.provisioning.has_phonebook {
+        warnings
+            .push("[[contact]] has no effect: set phonebook = true in [provisioning]".to_owned());
+    }
+    let directory = Directory::from_site(site);
+    for SharedContact { name, number, .. } in contacts.values() {
+        let to = directory.resolve(site, &Subscriber::without_context(number.clone()));
+        let mut callers = site.extensions.keys().cloned().map(Caller::from_extension);
+        if callers.all(|from| matches!(route(site, |_| true, &from, &to), Destination::Refused(_)))
+        {
+            warnings.push(format!("contact \"{name}\": no route matches {number}; write it as it is dialled, or add a [[route]]"));
+        }
+    }
+    warnings
+}
