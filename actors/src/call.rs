@@ -23,7 +23,7 @@ use ractor::ActorRef;
 use strowger_core::call::reconcile::{
     Audio, CallObserved, Effect, LegPhase, reconcile_plan, whisper_to_play,
 };
-use strowger_core::call::{CallRow, Cause, LegRow, ObservedLegState};
+use strowger_core::call::{CallRow, Cause, DesiredLegState, LegRow, ObservedLegState};
 use strowger_core::ids::{CallId, LegId, NodeId};
 use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::ivr::speech::{Announcement, DtmfDigit};
@@ -160,7 +160,11 @@ impl CallState {
                 // A leg that has answered sends no early media any more.
                 let legs = &self.observed.legs;
                 let over = |early: LegId| legs.get(&early).is_none_or(|l| l.phase >= LegPhase::Up);
-                if early_media && self.observed.early.is_none_or(over) {
+                // The announcements of one mobile network say nothing about the other phones that ring.
+                if early_media
+                    && self.observed.early.is_none_or(over)
+                    && !self.leg_matches(leg, |row| row.external.is_some())
+                {
                     self.observed.early = Some(leg);
                 }
             }
@@ -271,7 +275,8 @@ impl CallState {
                     Audio::Advert(_) => self.observed.adverts = self.advert_requests(),
                     Audio::Informs(_) => seen.informed = true,
                     // Committed behind the last PIN, this would end the call before the caller hears why.
-                    Audio::Say(_, said) if said.is_pin_prompt() => {}
+                    Audio::Say(_, said)
+                        if said.is_pin_prompt() || said == Announcement::ConfirmCall => {}
                     // The leg counts as hearing this until the call ends, so that it is not played again.
                     Audio::Tone(_)
                     | Audio::Report(_)
@@ -318,7 +323,7 @@ impl CallState {
                 row.caller().is_some_and(|caller| caller.id == leg) && state.accepts_dtmf(row, key)
             })
         };
-        if means {
+        if means || self.leg_matches(leg, |row| row.is_confirmation_digit(key)) {
             self.outbox.push(Observation::KeyPressed { leg, key });
         }
     }
@@ -327,6 +332,9 @@ impl CallState {
     /// connected now. After the commit of this, the caller does not return to the queue when the
     /// agent hangs up.
     fn introduced(&mut self, leg: LegId) {
+        if self.leg_matches(leg, LegRow::is_unconfirmed) {
+            return;
+        }
         self.observed.legs.entry(leg).or_default().announced = true;
         let is_introducing = {
             let state = self.context.state.read();
@@ -341,6 +349,9 @@ impl CallState {
     /// The far end of a ringing call answered. Make our SDP answer to the caller at once, so that
     /// one commit covers both answers. The caller is sent nothing before that commit.
     fn build_answer_with(&mut self, answered: LegId) {
+        if self.leg_matches(answered, LegRow::is_unconfirmed) {
+            return;
+        }
         let row = self.context.state.read().calls.get(&self.call).cloned();
         let Some(row) = row.filter(CallRow::is_ringing) else {
             return;
@@ -366,6 +377,29 @@ impl CallState {
             }
             Some(_) => {}
         }
+    }
+
+    /// Proposes our answer again if it was built for a phone that answered too late, and is now needed for another reason,
+    /// such as a confirmed answer.
+    fn reuse_answer(&mut self, row: Option<&CallRow>) {
+        let is_needed = row.and_then(CallRow::caller).is_some_and(|leg| {
+            leg.want == DesiredLegState::Answer && leg.seen == ObservedLegState::Fresh
+        });
+        if is_needed
+            && self.outbox.is_empty()
+            && let Some(ready) = self.ready.take()
+        {
+            self.outbox.push(ready);
+        }
+    }
+
+    fn leg_matches(&self, leg: LegId, test: impl FnOnce(&LegRow) -> bool) -> bool {
+        let state = self.context.state.read();
+        state
+            .calls
+            .get(&self.call)
+            .and_then(|call| call.leg(leg))
+            .is_some_and(test)
     }
 
     /// Proposes the queued observations, unless a proposal is under way.
@@ -491,6 +525,7 @@ impl CallState {
             None => self.seen = true,
         }
         self.report_caller_activity(row);
+        self.reuse_answer(row);
         // One step may make the next one due: a leg that was just answered can hear a prompt.
         for _ in 0..limits::ROUNDS {
             let effects = reconcile_plan(row, &self.observed);

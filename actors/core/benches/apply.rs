@@ -113,6 +113,7 @@ fn assignments(agents: u32, queues: u32, waiting: u32, rounds: u32) {
                 greeting: None,
                 hours: None,
                 record: None,
+                alerting: Default::default(),
             };
             (format!("5{n:03}"), number)
         })

@@ -6,6 +6,7 @@
 mod caller;
 pub mod cdr;
 pub mod data;
+pub mod external;
 mod flow;
 mod forward;
 mod guest;
@@ -334,6 +335,9 @@ pub struct LegRow {
     /// Its signalling was encrypted when the far end answered, at least as far as the next host.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_secure: bool,
+    /// Set for an outside number that rings for Follow Me, a ring group or an agent.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub external: Option<Box<external::ExternalLeg>>,
 }
 
 /// Further state of an emergency call.
@@ -380,6 +384,7 @@ impl LegRow {
             after: None,
             media: MediaKind::default(),
             is_secure: false,
+            external: None,
         }
     }
 
@@ -678,10 +683,10 @@ impl CallRow {
         }
     }
 
-    /// When the turn of those members of a ring group is over that ring now.
+    /// When the current turn of a ring group or Follow Me ends.
     pub(crate) fn group_rings_until(&self) -> Option<TimeMs> {
         match &self.stage {
-            Stage::Ringing(ringing) => ringing.group.as_ref().map(|_| ringing.until),
+            Stage::Ringing(ringing) => ringing.is_list().then_some(ringing.until),
             _ => None,
         }
     }
@@ -689,7 +694,7 @@ impl CallRow {
     /// Lets the phones of an extension ring until then at least.
     pub(crate) fn extend_ring_timeout(&mut self, until: TimeMs) {
         if let Stage::Ringing(ringing) = &mut self.stage
-            && ringing.group.is_none()
+            && !ringing.is_list()
         {
             ringing.until = ringing.until.max(until);
         }

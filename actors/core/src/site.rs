@@ -31,6 +31,7 @@ mod realm;
 mod recording;
 mod report;
 mod ring_group;
+mod ringing;
 mod secure_dtmf;
 mod segmentation;
 mod sms;
@@ -80,7 +81,8 @@ pub use self::pbx::PageSpec;
 pub use self::privacy::{Privacy, PrivacyLevel};
 pub use self::recording::{RecordRule, Recordings};
 pub use self::report::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
-pub use self::ring_group::{RingGroupSpec, RingOrder, find_group_loop};
+pub use self::ring_group::{GroupMember, RingGroupSpec, RingOrder, find_group_loop};
+pub use self::ringing::{Alerting, OutsidePhone};
 pub use self::secure_dtmf::{SecureDtmfCheck, SecureDtmfLookup, SecureDtmfSpec};
 pub use self::segmentation::{ProfileSpec, SegmentSpec, TierSpec, ValueForm, ValueSpec};
 pub use self::sms::{ReceiptIds, SmsAlphabet, SmsProtocol, SmsSpec};
@@ -249,6 +251,9 @@ pub struct NumberSpec {
     /// Whether calls to it are recorded.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
+    /// How its calls ring.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub alerting: Alerting,
 }
 
 impl NumberSpec {
@@ -259,6 +264,7 @@ impl NumberSpec {
             public: false,
             greeting: None,
             hours: None,
+            alerting: Alerting::default(),
             record: None,
         }
     }
@@ -479,6 +485,9 @@ pub struct AgentSpec {
     /// Whether the agent's calls are recorded.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
+    /// An outside number that rings with the other phones.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub outside: OutsidePhone,
 }
 
 /// How numbers are written in the tenant's country.

@@ -187,6 +187,9 @@ shapes! {
         csv ["extension" "name" "contact" "registrations" "agents" "do_not_disturb" "forwards"
             "no_answer_ms" "refused"],
         sort_aliases ["FORWARDS" "forwards", "REFUSED" "refused"];
+    /// The Follow Me settings of an extension.
+    FOLLOW_ME: ["ENABLED" "enabled", "NUMBERS" "numbers", "DELAY" "delay_s", "RING" "ring_s", "CONFIRM" "confirm"],
+        csv ["enabled" "numbers" "delay_s" "ring_s" "confirm"];
     /// A registration.
     REGISTRATION: ["EXTENSION" "extension", "CONTACT" "contact", "TRANSPORT" "transport",
         "NODE" "node", "EXPIRES" "expires_at"],

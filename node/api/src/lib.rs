@@ -24,6 +24,7 @@ mod dialer;
 mod explanations;
 mod faxes;
 mod figures;
+mod follow_me;
 mod hours;
 mod import_runs;
 mod imports;
@@ -109,6 +110,7 @@ pub use self::faxes::{FAX_FILE_BYTES_MAX, Fax, FaxLine};
 pub use self::figures::{
     CallStats, MEANINGS, OutcomeCount, PauseTime, Report, StatDefinition, WaitBucket,
 };
+pub use self::follow_me::FollowMe;
 pub use self::hours::{Hours, HoursDay, HoursTime};
 pub use self::import_runs::{ImportRun, SparedRow};
 pub use self::imports::ImportCheck;
@@ -310,6 +312,9 @@ pub struct ExtensionInfo {
     /// True if DND is on: callers get busy, but queues still offer calls.
     #[serde(default)]
     pub do_not_disturb: bool,
+    /// Follow Me; `null` if it has never been set.
+    #[serde(default)]
+    pub follow_me: Option<FollowMe>,
     /// The latest recent rejection of one of its phones, such as a wrong password, with its age and source address.
     #[serde(default)]
     pub refused: Option<String>,
@@ -591,6 +596,21 @@ pub enum Action {
         unreachable: Option<String>,
         /// No-answer timeout in seconds.
         no_answer_s: Option<u64>,
+    },
+    /// Sets Follow Me. Omitted settings are unchanged.
+    ExtensionFollowMe {
+        /// Extension.
+        extension: String,
+        /// Turns it on or off. If omitted, `numbers` turns it on, and an empty list turns it off.
+        enabled: Option<bool>,
+        /// Up to 5 outside numbers or extensions.
+        numbers: Option<Vec<String>>,
+        /// Seconds for which the extension's own phones ring alone, 0 to 60.
+        delay_s: Option<u64>,
+        /// Seconds for which the numbers ring, 5 to 120.
+        ring_s: Option<u64>,
+        /// Whether outside numbers must press 1 to accept.
+        confirm: Option<bool>,
     },
     /// Sets do not disturb (DND) for an extension.
     ExtensionDnd {

@@ -33,7 +33,7 @@ pub struct FailedForward {
     pub by: String,
     /// The forwarding destination that failed.
     pub to: String,
-    /// `phone` for a redirect by the phone; otherwise the forwarding condition: `always`, `busy`, `no_answer` or
+    /// `phone` for a redirect by the phone, or `follow_me`; otherwise the forwarding condition: `always`, `busy`, `no_answer` or
     /// `unreachable`.
     pub why: String,
 }

@@ -65,6 +65,13 @@ impl Directory {
     /// Behind the code of a forward stands another number, which is treated in the same way.
     pub fn resolve(&self, site: &Site, dialled: &Subscriber) -> String {
         let dialled = &ended(site, dialled);
+        if let Some(number) = site.codes.parse_follow_me(&dialled.text)
+            && !is_here(site, &dialled.text)
+            && outbound_route(site, &dialled.text).is_none()
+            && let Some(number) = routable_number(site, number)
+        {
+            return format!("{}{number}", site.codes.follow_me);
+        }
         match site.codes.parse_forward(&dialled.text) {
             Some((_, code, number)) if !number.is_empty() => {
                 let to = Subscriber::without_context(number.to_owned());

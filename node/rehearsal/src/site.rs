@@ -114,6 +114,10 @@ fn connect_phones(site: &mut Site) {
     for (number, extension) in &mut site.extensions {
         extension.contact = Some(format!("sip:{number}@phone.invalid"));
     }
+    // Simulated parties press no digits.
+    for group in site.ring_groups.values_mut() {
+        group.confirm = false;
+    }
     let mut taken = BTreeSet::new();
     for (id, agent) in &mut site.agents {
         agent
@@ -124,6 +128,7 @@ fn connect_phones(site: &mut Site) {
             .is_none()
             .then(|| format!("sip:{id}@agent.invalid"));
         agent.devices.clear();
+        agent.outside.number = None;
         agent.signed_in = false;
     }
 }

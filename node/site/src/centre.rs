@@ -347,6 +347,8 @@ pub(super) const AGENT: &[AgentKey] = &[
     )
     .since(1)
     .display_with(|agent| words::list(&agent.devices)),
+    super::ringing::AGENT_OUTSIDE,
+    super::ringing::AGENT_CONFIRM,
     AgentKey::texts(
         "queues",
         "[\"main\"]",

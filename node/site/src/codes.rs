@@ -54,6 +54,7 @@ codes! {
     forward_unreachable since 1 "\"*74\"" "call forwarding when unreachable";
     dnd_on since 1 "\"*78\"" "turn on do not disturb (DND)";
     dnd_off since 1 "\"*79\"" "turn off DND";
+    follow_me since 3 "\"*21\"" "toggle [Follow Me](../operators/follow-me.md); followed by a number, turn it on for that number";
     pickup since 1 "\"*8\"" "group call pickup; followed by an extension, directed pickup";
     intercom since 2 "\"*60\"" "followed by an extension, [intercom](../operators/paging.md): call it with auto-answer. Off by default";
     transfer since 1 "\"*2\"" "attended transfer: during a call, dial the code and the number to consult";
@@ -94,6 +95,9 @@ impl SiteReader<'_> {
         // A number may follow a code, so that none may begin with another. Those of a talk count only
         // there, where no other code does.
         let own = codes.all();
+        // The default yields to the codes that a site already has.
+        let follow_me = (codes.follow_me != FeatureCodes::default().follow_me)
+            .then_some(("follow_me", codes.follow_me.as_str()));
         let of_talks = in_call_codes(&codes).map(|(key, _)| key);
         let in_talk = |key: &str| of_talks.contains(&key);
         let all = || {
@@ -102,6 +106,7 @@ impl SiteReader<'_> {
                 .chain(
                     Some(("voicemail", codes.voicemail_prefix())).filter(|(_, code)| *code != "*"),
                 )
+                .chain(follow_me)
                 .chain(OF_AGENTS.map(|code| ("agents", code)))
                 .filter(|(_, code)| !code.is_empty())
         };

@@ -245,7 +245,15 @@ fn ring_group(site: &Site, (name, spec): (&GroupName, &RingGroupSpec)) -> String
     } else {
         format!("dial {numbers}")
     };
-    let members = range::collapse(spec.members.iter().map(Extension::as_str)).join(", ");
+    let members = if spec.outside.is_empty() {
+        range::collapse(spec.members.iter().map(Extension::as_str)).join(", ")
+    } else {
+        let confirm = if spec.confirm { "with" } else { "without" };
+        format!(
+            "{} ({confirm} answer confirmation)",
+            words::list(spec.ring_order())
+        )
+    };
     let seconds = spec.ring_ms / 1_000;
     let how = match spec.ring {
         RingOrder::All => format!("ring simultaneously for {seconds} s"),

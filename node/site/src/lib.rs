@@ -62,6 +62,7 @@ mod recording;
 pub mod reference;
 mod report;
 mod ring_group;
+mod ringing;
 mod room;
 mod say;
 pub mod screen_pop_url;

@@ -266,6 +266,8 @@ pub(super) const NUMBER: &[NumberKey] = &[
     .display_with(|number| words::optional(number.hours.as_ref().map(|(hours, _)| hours))),
     hours::LANGUAGE,
     hours::CLOSED,
+    super::ringing::NUMBER_ALERT_INFO,
+    super::ringing::NUMBER_NAME_PREFIX,
     recording::NUMBER,
     client::NUMBER,
     super::carrier_cost::NUMBER,

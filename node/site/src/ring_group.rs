@@ -4,8 +4,9 @@ use strowger_core::ids::GroupName;
 use strowger_core::limits::RING_GROUP_MEMBERS;
 use strowger_core::site::{NumberSpec, RingGroupSpec, Target, find_group_loop};
 use strowger_platform::fault::OperatorError;
+use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, fill};
+use super::keys::{NewestKey, SiteKey, fill};
 use super::read::{
     Part, SiteReader, check_reference, duplicate, expand_names, normalize_number, read_name,
     value_error,
@@ -31,18 +32,11 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
     GroupKey::texts(
         "members",
         "[\"1001\"]",
-        "member extensions or ranges, such as `1001-1005`",
+        "member extensions, ranges such as `1001-1005`, or `outside:NUMBER`",
         |reading, group, texts| {
             for text in &texts {
-                for name in expand_names(text)? {
-                    let member = reading.extension_named(&name, &text.place)?;
-                    if group.members.contains(&member) {
-                        let name = text.with_value(name);
-                        return Err(duplicate("member", &name));
-                    }
-                    group.members.push(member);
-                }
-                if group.members.len() > RING_GROUP_MEMBERS {
+                reading.add_members(group, text)?;
+                if group.members.len() + group.outside.len() > RING_GROUP_MEMBERS {
                     let what = format!("a ring group has more than {RING_GROUP_MEMBERS} members");
                     let next = "use a queue instead";
                     return Err(value_error(what, next, &text.place));
@@ -53,7 +47,10 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
     )
     .since(1)
     .required()
-    .display_with(|group| words::list(&group.members)),
+    .display_with(|group| words::list(group.ring_order())),
+    super::ringing::GROUP_CONFIRM,
+    super::ringing::GROUP_ALERT_INFO,
+    super::ringing::GROUP_NAME_PREFIX,
     GroupKey::enumeration(
         "ring",
         "\"all\"",
@@ -96,6 +93,44 @@ impl SiteReader<'_> {
         for number in part.texts("numbers")?.unwrap_or_default() {
             let own = NumberSpec::new(Target::Group(group.clone()));
             self.add_number(&normalize_number(number)?, own)?;
+        }
+        Ok(())
+    }
+
+    fn add_members(
+        &mut self,
+        group: &mut RingGroupSpec,
+        text: &Located<String>,
+    ) -> Result<(), OperatorError> {
+        if text.value.starts_with("outside:") {
+            let number = self.outside_number(text)?;
+            if self
+                .read
+                .newest_key
+                .as_ref()
+                .is_none_or(|key| key.level < 3)
+            {
+                self.read.newest_key = Some(NewestKey {
+                    name: "outside:",
+                    level: 3,
+                    place: text.place.clone(),
+                });
+            }
+            if group.outside.iter().any(|(_, known)| *known == number) {
+                return Err(duplicate("member", text));
+            }
+            group
+                .outside
+                .push((group.members.len() + group.outside.len(), number));
+            return Ok(());
+        }
+        for name in expand_names(text)? {
+            let member = self.extension_named(&name, &text.place)?;
+            if group.members.contains(&member) {
+                let name = text.with_value(name);
+                return Err(duplicate("member", &name));
+            }
+            group.members.push(member);
         }
         Ok(())
     }
@@ -166,6 +201,13 @@ mod tests {
             ),
             ("otherwise = \"ring_group:c\"", 14, "unknown ring_group"),
             ("numbers = [\"1001\"]", 14, "already exists"),
+            ("alert_info = \"a\\r\\nVia: b\"", 14, "Alert-Info"),
+            ("name_prefix = \"\"", 14, "name prefix"),
+            (
+                "[[ring_group]]\nname = \"c\"\nmembers = [\"outside:555\"]",
+                16,
+                "unknown route",
+            ),
             ("ring = \"twice\"", 14, "\"in_turn\""),
         ] {
             let text = format!("{SITE}{}", group("b", rest));

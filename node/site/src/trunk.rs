@@ -223,9 +223,15 @@ impl SiteReader<'_> {
         text: &Located<String>,
         wanted: &str,
     ) -> Result<Target, OperatorError> {
-        let Some(number) = text.value.strip_prefix("outside:") else {
+        if !text.value.starts_with("outside:") {
             return Err(invalid_value(text, wanted, &self.target_hint(&text.value)));
-        };
+        }
+        self.outside_number(text).map(Target::Outside)
+    }
+
+    /// A number with or without `outside:`, as a route takes it.
+    pub(super) fn outside_number(&self, text: &Located<String>) -> Result<String, OperatorError> {
+        let number = text.value.strip_prefix("outside:").unwrap_or(&text.value);
         slips::check_typo(&text.with_value(number.to_owned()))?;
         let site = &self.read.site;
         if emergency_service(site, number).is_some() {
@@ -233,13 +239,11 @@ impl SiteReader<'_> {
             let next = "remove it: extensions can dial it directly";
             return Err(value_error(what, next, &text.place));
         }
-        routable_number(site, number)
-            .map(Target::Outside)
-            .ok_or_else(|| {
-                let what = format!("unknown route `{number}`");
-                let next = "add a [[route]] whose prefix matches this number";
-                OperatorError::new(code::SITE_REFERENCE, what, next).at(text.place.clone())
-            })
+        routable_number(site, number).ok_or_else(|| {
+            let what = format!("unknown route `{number}`");
+            let next = "add a [[route]] whose prefix matches this number";
+            OperatorError::new(code::SITE_REFERENCE, what, next).at(text.place.clone())
+        })
     }
 
     fn trunks_of(

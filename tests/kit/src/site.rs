@@ -43,6 +43,7 @@ pub fn agent_spec(extension: Option<&str>, queues: &[&str], signed_in: bool) -> 
         auto_answer: false,
         capacity: Default::default(),
         record: None,
+        outside: Default::default(),
     }
 }
 
@@ -74,6 +75,7 @@ fn number(target: Target, public: bool, greeting: Option<u8>) -> NumberSpec {
         greeting: greeting.map(|byte| BlobId([byte; 32])),
         hours: None,
         record: None,
+        alerting: Default::default(),
     }
 }
 

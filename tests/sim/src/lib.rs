@@ -62,6 +62,7 @@ mod disk;
 mod erasure;
 mod exchange;
 mod faults;
+mod follow_me;
 mod jobs;
 mod liveness;
 mod node;

@@ -120,6 +120,10 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
             let node = draining.map_or(node, |node| node.id);
             act(Action::Drain { node, on })
         }
+        // The campaign checks take every trunk leg for a customer.
+        46..=54 if state.has_level(3) && world.plan.customers == 0 => {
+            crate::follow_me::change(world)
+        }
         42..=44 => change_site(world, state),
         45 if state.has_level(3) => Some(Command::SipPasswordReset {
             tenant: site::tenant(),

@@ -534,6 +534,7 @@ impl World {
 
     /// A called phone talks.
     fn picked_up(&mut self, number: u64) {
+        self.may_confirm(number);
         self.after(REFRESH, Event::Habit(number, Habit::Refresh));
         let talk = if self.calm {
             // An agent who hangs up during the announcement has served no caller.

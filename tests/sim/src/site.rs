@@ -144,6 +144,7 @@ fn centre(plan: &Plan, version: u64) -> Site {
         greeting: greeting.map(|byte| BlobId([byte; 32])),
         hours: None,
         record: None,
+        alerting: Default::default(),
     };
     let agents = (1..=plan.agents).map(|n| {
         let queues: &[&str] = match n % 3 {
@@ -166,6 +167,7 @@ fn centre(plan: &Plan, version: u64) -> Site {
             auto_answer: false,
             capacity: Default::default(),
             record: None,
+            outside: Default::default(),
         };
         (agent_id(n), spec)
     });
@@ -207,6 +209,7 @@ fn centre(plan: &Plan, version: u64) -> Site {
                     greeting: None,
                     hours: None,
                     record: None,
+                    alerting: Default::default(),
                 },
             ),
         ]),

@@ -56,6 +56,7 @@ mod fax;
 mod fax_server;
 mod first_day;
 mod flows;
+mod follow_me;
 mod golden_interface;
 mod hours;
 mod import_undo;

@@ -16,7 +16,7 @@ const AT_ONCE: Policy = Policy::Answer {
     talk: None,
 };
 
-fn phone(cluster: &Cluster, user: &str, tone_hz: u32) -> Phone {
+pub(super) fn phone(cluster: &Cluster, user: &str, tone_hz: u32) -> Phone {
     let address = "127.0.0.75".parse().expect("an address");
     let phone = Phone::new(address, user, &cluster.password(user), tone_hz);
     assert_eq!(phone.register(cluster.service(0), 600), Some(200), "{user}");
@@ -24,21 +24,21 @@ fn phone(cluster: &Cluster, user: &str, tone_hz: u32) -> Phone {
 }
 
 /// Dials a feature code and waits until the exchange has confirmed it.
-fn dials(cluster: &Cluster, phone: &Phone, code: &str) {
+pub(super) fn dials(cluster: &Cluster, phone: &Phone, code: &str) {
     let call = phone.call(cluster.service(0), code);
     assert!(call.answered(SOON), "{code}: {:?}", call.view());
     let over = call.ended(SOON).expect("a tone, then the end");
     assert!(over.ended_by_peer, "{code}: {over:?}");
 }
 
-fn done(cluster: &Cluster, words: &[&str]) -> String {
+pub(super) fn done(cluster: &Cluster, words: &[&str]) -> String {
     let (code, out, err) = cluster.command(words);
     assert_eq!(code, 0, "{words:?}: {err}");
     out
 }
 
 /// Two phones hear each other.
-fn talk(caller: &Call, called: &Call, [caller_hz, called_hz]: [u32; 2]) {
+pub(super) fn talk(caller: &Call, called: &Call, [caller_hz, called_hz]: [u32; 2]) {
     hears(caller, called_hz, "the caller");
     hears(called, caller_hz, "the called");
 }

@@ -318,9 +318,8 @@ impl CdrRow {
 
     /// True if a phone of the house has called somebody outside, or was to do so. Otherwise the customer is the caller.
     pub fn is_outbound(&self) -> bool {
-        let is_trunks = |leg: &LegRow| matches!(leg.role, LegRole::Trunk(..));
         let is_out = self.direction == Direction::Out && self.callback.is_none();
-        is_out && (self.is_unanswered_originate() || self.legs.iter().any(is_trunks))
+        is_out && (self.is_unanswered_originate() || self.legs.iter().any(LegRow::is_outside_party))
     }
 
     /// The number that called, and the one that was called. A customer who is called back sees the number that the
@@ -338,7 +337,11 @@ impl CdrRow {
     /// The trunk over which the call went outside: the one that answered, or the last that was tried. `None` if
     /// the house has answered while phones outside only rang.
     pub fn outbound_trunk(&self) -> Option<&TrunkName> {
-        let legs = self.legs.iter().filter_map(|leg| match &leg.role {
+        let legs = self
+            .legs
+            .iter()
+            .filter(|leg| leg.external.is_none() || leg.answered_at.is_some() && !leg.late);
+        let legs = legs.filter_map(|leg| match &leg.role {
             LegRole::Trunk(name, _) => Some((leg.answered_at, name)),
             LegRole::Caller
             | LegRole::Extension(_)
@@ -390,8 +393,7 @@ impl CdrRow {
 
     /// True if the call came or went over this trunk, or was to go there.
     pub fn uses_trunk(&self, name: &str) -> bool {
-        let is_legs =
-            |leg: &LegRow| matches!(&leg.role, LegRole::Trunk(own, _) if own.as_str() == name);
+        let is_legs = |leg: &LegRow| matches!(leg.transport_role(), LegRole::Trunk(own, _) if own.as_str() == name);
         self.legs.iter().any(is_legs) || self.trunk.as_ref().is_some_and(|own| own.as_str() == name)
     }
 

@@ -17,6 +17,8 @@ pub enum ForwardReason {
     Set(ForwardWhen),
     /// A party of the talk passed the caller on.
     Transfer,
+    /// The number is in the extension's Follow Me list.
+    FollowMe,
 }
 
 impl ForwardReason {
@@ -26,6 +28,7 @@ impl ForwardReason {
             Self::Phone => "phone",
             Self::Set(when) => when.as_str(),
             Self::Transfer => "transfer",
+            Self::FollowMe => "follow_me",
         }
     }
 }

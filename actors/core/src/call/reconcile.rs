@@ -186,7 +186,7 @@ pub fn reconcile_plan(row: Option<&CallRow>, observed: &CallObserved) -> Vec<Eff
                 && observed
                     .legs
                     .get(&leg.id)
-                    .is_some_and(|seen| seen.phase == LegPhase::Alerting)
+                    .is_some_and(|seen| seen.phase == LegPhase::Alerting || leg.is_confirming())
         });
     // A node can send from the call's address once it has resumed the caller's leg, or called the
     // caller itself.
@@ -274,6 +274,9 @@ fn leg_step(
             if incoming && leg.seen == ObservedLegState::Fresh =>
         {
             Some(Effect::BuildAnswer(leg.id))
+        }
+        (DesiredLegState::Alert, LegPhase::Proposed) if leg.is_confirming() => {
+            Some(Effect::Confirm(leg.id))
         }
         (DesiredLegState::Answer, LegPhase::Proposed) if leg.seen == ObservedLegState::Answered => {
             Some(if incoming {

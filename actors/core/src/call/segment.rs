@@ -211,6 +211,7 @@ impl CallRow {
         let rings = |leg: &&LegRow| {
             let is_rung = leg.target.is_some() && !leg.is_monitor();
             is_rung && leg.seen == ObservedLegState::Fresh && leg.want == DesiredLegState::Alert
+                || leg.is_confirming()
         };
         for leg in self.legs.iter().filter(rings) {
             let is_noted = current

@@ -11,6 +11,7 @@ use crate::ivr::flow::lookup::LookupRequest;
 use crate::ivr::speech::{Announcement, Language};
 use crate::ivr::text::SpokenText;
 use crate::number::E164;
+use crate::pbx::follow_me::FollowMeRing;
 use crate::pbx::ring_group::GroupRing;
 use crate::security::user::PinHash;
 use crate::site::RecordingOwner;
@@ -518,13 +519,19 @@ pub struct RecordingPlayback {
 }
 
 /// Phones of the dialled party ring.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Ringing {
     /// When ringing times out: the caller gets 480, or the time of the ring group ends.
     pub until: TimeMs,
     /// The ring group, if these are its members.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub group: Option<GroupRing>,
+    /// Set while an extension rings with Follow Me.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub follow_me: Option<Box<FollowMeRing>>,
+    /// External legs that were lost with their node. Each is redialled once the carrier has released it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub redial: Vec<LegId>,
 }
 
 /// A text is spoken to the caller.

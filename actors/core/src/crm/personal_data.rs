@@ -405,6 +405,9 @@ impl<'a> SubjectScanner<'a> {
             if is_ours {
                 continue;
             }
+            if let Some(external) = &mut leg.external {
+                external.to.clear();
+            }
             leg.remote = None;
             leg.sip_call_id.clear();
             // A leg with a target is one that we have called: it costs something.

@@ -73,6 +73,8 @@ pub enum ReportPhrase {
     },
     /// A number, digit by digit.
     Digits(String),
+    /// Follow Me is on, or off.
+    FollowMe(bool),
 }
 
 /// The names of the recordings that say this.
@@ -101,6 +103,8 @@ pub fn report_prompts<'t>(language: impl Numerals<'t>, said: &ReportPhrase) -> V
         ReportPhrase::ForwardsTo => "forwards-to",
         ReportPhrase::ForwardEnded => "forward-ended",
         ReportPhrase::ForwardsEnded => "forwards-ended",
+        ReportPhrase::FollowMe(true) => "follow-me-on",
+        ReportPhrase::FollowMe(false) => "follow-me-off",
         ReportPhrase::Silent => "phone-silent",
         ReportPhrase::Rings => "phone-rings",
         ReportPhrase::Name { place, .. } => return number(language, (*place).into()),

@@ -122,6 +122,8 @@ pub enum Announcement {
     OptOutOffer,
     /// The opt-out is stored.
     OptedOut,
+    /// To an outside number: which digits accept and decline the call.
+    ConfirmCall,
 }
 
 impl Announcement {
@@ -168,6 +170,8 @@ pub fn announcement_prompts<'t>(
         Announcement::Waiting(content) => waiting_words(language, content),
         Announcement::CallbackKept => vec!["callback-kept"],
         Announcement::CallerLeft => vec!["caller-left"],
+        // The first words are often lost while the user lifts the phone.
+        Announcement::ConfirmCall => vec!["confirm-call"; 3],
         Announcement::Closed => vec!["closed"],
         Announcement::PinAsked => vec!["mail-pin"],
         Announcement::PinWrong(_) => vec!["pin-wrong", "mail-pin"],

@@ -35,6 +35,16 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("ErasureRow.tables", 3),
     ("ContactWish.token", 3),
     ("ImportRow.run", 3),
+    ("AgentSpec.outside", 3),
+    ("Codes.follow_me", 3),
+    ("ForwardingRow.follow_me", 3),
+    ("LegRow.external", 3),
+    ("NumberSpec.alerting", 3),
+    ("RingGroupSpec.alerting", 3),
+    ("RingGroupSpec.confirm", 3),
+    ("RingGroupSpec.outside", 3),
+    ("Ringing.follow_me", 3),
+    ("Ringing.redial", 3),
     ("Codes.voicemail", 3),
     ("Collecting.greeting", 3),
     ("Collecting.is_member", 3),
@@ -116,7 +126,7 @@ variants! {
     crate::call::ObservedLegState as Observed { 1: Fresh Answered Ended; }
     crate::call::GuestState as Stranger { 1: Silent Heard; }
     crate::call::Transport as Transport { 1: Udp Tcp Tls Ws Wss; }
-    crate::call::ForwardReason as Why { 1: Phone Set Transfer; }
+    crate::call::ForwardReason as Why { 1: Phone Set Transfer; 3: FollowMe; }
     crate::call::segment::SegmentKind as SegmentKind {
         1: Ring Queue Talk Hold Park Consult Conference;
     }
@@ -187,6 +197,7 @@ variants! {
         1: Refused NoAgent SignedOut Ready Paused WrapUp ChooseOutcome NoPhone InCall Afterwards
            Outcome HelpCalled NoLastCaller Waiting ForwardsTo ForwardEnded ForwardsEnded Silent
            Rings Name Digits;
+        3: FollowMe;
     }
     crate::ivr::flow::MenuAnswer as MenuAnswer {
         1: Silence Key Digits Code Found Unknown Unchecked;
@@ -202,6 +213,7 @@ variants! {
         1: Waiting CallbackKept CallerLeft Closed PinAsked PinWrong PinRefused RoomFull SoundMissing
            NotCalled;
         2: NoAgent OptOutOffer OptedOut;
+        3: ConfirmCall;
     }
     crate::ivr::speech::Language as Language { 1: En Zh; 2: Pack; }
     crate::ivr::text::SpokenPart as SpokenPart { 1: Sound Value; }
@@ -237,6 +249,9 @@ variants! {
     }
     crate::outbound::response::SurveyStatus as SurveyStatus { 2: Partial Complete OverQuota; }
     crate::outbound::task::TaskState as TaskState { 1: Due Dialling Again Done Never; 3: Sending; }
+    crate::pbx::follow_me::FollowMeError as FollowMeError {
+        3: NoNumbers TooManyNumbers Duplicate Number Delay RingTime;
+    }
     crate::pbx::forwarding::ForwardWhen as ForwardWhen { 1: Always Busy NoAnswer Unreachable; }
     crate::pbx::phone::PhoneName as PhoneName { 1: Extension Agent; }
     crate::pbx::transfer::TransferProgress as Progress { 1: Rings Returns Over; }
@@ -327,6 +342,7 @@ variants! {
            Listen Join Record Answer Decline Hold AskForSecret Leave Outcome Note Offer Guide
            EndWrapUp Help HelpSeen Message;
         2: SetData Leg Connect;
+        3: FollowMe;
     }
     crate::state::command::Command as Command {
         1: Tick NodeUp NodeDown SiteApply Register CallArrived CallObserved Act Crm Released Compare
@@ -360,6 +376,7 @@ variants! {
     crate::state::command::Rejection as Refusal {
         1: Unreadable Stale Forgotten NotFound OutOfOrder TooManyContacts Conflict Unauthorized
            NobodyDue CallersWait;
+        3: FollowMe;
         3: DialHeld NoBotDestination Quarantined;
     }
     crate::state::command::Reply as Reply {

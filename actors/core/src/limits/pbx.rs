@@ -29,3 +29,15 @@ pub const OUTAGE_CALLBACK_DELAY_MS: u64 = 15_000;
 
 /// Lead time of the warning tone before the maximum call duration, ms.
 pub const DURATION_WARNING_MS: u64 = 30_000;
+
+/// Numbers in a Follow Me list; more are refused. Each may take a trunk channel for every call.
+pub const FOLLOW_ME_NUMBERS: usize = 5;
+
+/// The longest Follow Me delay, ms. With the ring time it stays within the 3 minutes after which proxies cancel.
+pub const FOLLOW_ME_DELAY_MS_MAX: u64 = 60_000;
+
+/// The Follow Me ring time, ms. A mobile needs several seconds to start ringing.
+pub const FOLLOW_ME_RING_MS: std::ops::RangeInclusive<u64> = 5_000..=120_000;
+
+/// An answer that is not confirmed by then is voicemail, and is disconnected, ms.
+pub const CONFIRM_ANSWER_MS: u64 = 15_000;

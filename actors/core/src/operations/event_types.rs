@@ -116,6 +116,7 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
     ("customer.import_undone", "an import was undone", "#removed #restored #dnc_removed #spared"),
     ("customer.merged", "the customer was merged into another", "customer #version"),
     ("customer.sorted", "the customer's segments changed", "segments tier offer"),
+    ("extension.follow_me", "the Follow Me settings changed", "#enabled"),
     ("extension.forwarding", "forwarding or DND changed", "always busy no_answer unreachable #do_not_disturb"),
     ("extension.password_reset", "the SIP password was reset", ""),
     ("extension.unusual", "an unusual calling pattern was detected", "what"),

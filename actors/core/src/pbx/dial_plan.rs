@@ -45,6 +45,13 @@ pub enum FeatureCode {
     ForwardNone,
     /// `*78` and `*79`: the phones of the extension do not ring, or ring again.
     DoNotDisturb(bool),
+    /// `*21`: toggles Follow Me, or turns it on for the number that follows.
+    FollowMe {
+        /// The new state.
+        on: bool,
+        /// The number that replaces the list.
+        number: Option<String>,
+    },
     /// `*8`: answers a call that rings in the pickup group, or at the extension behind it.
     PickUp(Option<Extension>),
     /// Calls this extension with auto-answer.

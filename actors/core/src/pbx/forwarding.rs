@@ -7,6 +7,7 @@ use strowger_types::named_enum;
 
 use crate::ids::{Extension, TenantId};
 use crate::limits;
+use crate::pbx::follow_me::FollowMe;
 
 named_enum! {
     /// The calls that an extension forwards.
@@ -42,6 +43,9 @@ pub struct ForwardingRow {
     pub unreachable: Option<String>,
     /// Its phones do not ring; callers find it busy.
     pub do_not_disturb: bool,
+    /// Follow Me.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub follow_me: FollowMe,
 }
 
 /// A change of what an extension forwards.
@@ -77,6 +81,7 @@ impl ForwardingRow {
             no_answer_ms: limits::NO_ANSWER_MS,
             unreachable: None,
             do_not_disturb: false,
+            follow_me: FollowMe::default(),
         }
     }
 
@@ -96,15 +101,18 @@ impl ForwardingRow {
         let forwards = ForwardWhen::ALL
             .iter()
             .any(|when| self.target_for(*when).is_some());
-        !forwards && !self.do_not_disturb && self.no_answer_ms == limits::NO_ANSWER_MS
+        !forwards
+            && !self.do_not_disturb
+            && self.no_answer_ms == limits::NO_ANSWER_MS
+            && self.follow_me == FollowMe::default()
     }
 
     /// Changes the forwards.
     pub fn apply(&mut self, wish: ForwardRequest) {
         if wish.anew {
-            let kept = self.do_not_disturb;
+            let kept = (self.do_not_disturb, std::mem::take(&mut self.follow_me));
             *self = Self::new(self.tenant.clone(), self.extension.clone());
-            self.do_not_disturb = kept;
+            (self.do_not_disturb, self.follow_me) = kept;
         }
         for ForwardChange { when, to } in wish.changes {
             match when {

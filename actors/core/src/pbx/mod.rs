@@ -4,6 +4,7 @@ pub mod blf;
 pub mod blocklist;
 pub mod business_hours;
 pub mod dial_plan;
+pub mod follow_me;
 pub mod forwarding;
 pub mod parking;
 pub mod phone;

@@ -32,6 +32,10 @@ pub struct FeatureCodes {
     /// Phones ring again.
     #[default("*79")]
     pub dnd_off: String,
+    /// Toggles Follow Me; a number may follow. It yields to everything else in the dial plan, so [`Self::all`] omits it.
+    #[serde(skip_serializing_if = "is_default_follow_me")]
+    #[default(FOLLOW_ME.to_owned())]
+    pub follow_me: String,
     /// Answers a call that rings elsewhere; an extension may follow.
     #[default("*8")]
     pub pickup: String,
@@ -62,6 +66,12 @@ pub struct FeatureCodes {
     #[serde(skip_serializing_if = "is_usual_next_task")]
     #[default(NEXT_TASK.to_owned())]
     pub next_task: String,
+}
+
+const FOLLOW_ME: &str = "*21";
+
+fn is_default_follow_me(code: &str) -> bool {
+    code == FOLLOW_ME
 }
 
 /// The code as it was before sites could change it.
@@ -123,6 +133,13 @@ impl FeatureCodes {
             ("messages", &self.messages),
             ("next_task", &self.next_task),
         ]
+    }
+
+    /// What follows the Follow Me code, if the digits start with it.
+    pub fn parse_follow_me<'d>(&self, digits: &'d str) -> Option<&'d str> {
+        digits
+            .strip_prefix(self.follow_me.as_str())
+            .filter(|_| !self.follow_me.is_empty())
     }
 
     /// The forward that dialled digits begin with, its code, and the number behind it.

@@ -34,6 +34,44 @@ pub struct RingGroupSpec {
     pub ring_ms: u64,
     /// Where the call goes if nobody answers; `None` = it ends.
     pub otherwise: Option<Target>,
+    /// Members on outside numbers, each with its position among all members, in ascending order.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub outside: Vec<(usize, String)>,
+    /// Those need answer confirmation.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub confirm: bool,
+    /// How its calls ring.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub alerting: super::Alerting,
+}
+
+/// A member of a ring group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GroupMember<'a> {
+    /// An extension.
+    Extension(&'a Extension),
+    /// An outside number, with the route's prefix.
+    Outside(&'a str),
+}
+
+impl std::fmt::Display for GroupMember<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Extension(extension) => write!(f, "{extension}"),
+            Self::Outside(number) => write!(f, "outside:{number}"),
+        }
+    }
+}
+
+impl RingGroupSpec {
+    /// All members, in the order written.
+    pub fn ring_order(&self) -> Vec<GroupMember<'_>> {
+        let mut members: Vec<_> = self.members.iter().map(GroupMember::Extension).collect();
+        for (position, number) in &self.outside {
+            members.insert(members.len().min(*position), GroupMember::Outside(number));
+        }
+        members
+    }
 }
 
 /// The first ring groups that lead to one another more often than a call may pass on, in their

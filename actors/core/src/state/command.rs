@@ -43,6 +43,7 @@ use crate::operations::job::{JobChange, QueueId};
 use crate::operations::progress::JobCursor;
 use crate::pbx::blocklist::BlockRow;
 use crate::pbx::business_hours::OpenTimes;
+use crate::pbx::follow_me::FollowMeError;
 use crate::pbx::phone::PhoneName;
 use crate::pbx::provisioning::PhoneSpec;
 use crate::pbx::registration::{Binding, Register};
@@ -923,4 +924,7 @@ pub enum Rejection {
         "{0} is not an extension, queue or number of the site, nor in the bot step's `handover`"
     )]
     NoBotDestination(String),
+    /// Invalid Follow Me settings.
+    #[error("{0}")]
+    FollowMe(FollowMeError),
 }

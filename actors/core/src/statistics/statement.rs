@@ -160,13 +160,13 @@ impl BillingTerms {
 
     /// The billable minutes of a leg, if it is an answered trunk leg: outbound, or to a toll-free number.
     pub fn trunk_charge(&self, row: &CdrRow, leg: &LegRow) -> Option<Charge> {
-        let number = match &leg.role {
+        let number = match leg.transport_role() {
             LegRole::Trunk(_, number) => number.as_str(),
             // The customer of a callback becomes the caller on answering.
             LegRole::Caller if row.trunk.is_some() => row.from.as_str(),
             _ => return None,
         };
-        let answered_at = leg.answered_at?;
+        let answered_at = leg.connected_at()?;
         // A leg without a target is inbound.
         let (per, price) = match leg.target {
             Some(_) => (PricedUnit::TrunkMinute, self.outside(number)),

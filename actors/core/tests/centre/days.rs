@@ -194,6 +194,7 @@ fn site_of(plan: &Plan, turn: u8) -> Site {
             greeting: None,
             hours: None,
             record: None,
+            alerting: Default::default(),
         };
         site.numbers.insert(format!("40{}", &name[1..]), number);
     }

@@ -47,6 +47,7 @@ pub fn house() -> Site {
         greeting: None,
         hours: None,
         record: None,
+        alerting: Default::default(),
     };
     site.numbers.insert("5000".into(), number);
     site.mailboxes.days = 1;

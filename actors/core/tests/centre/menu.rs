@@ -67,6 +67,7 @@ pub fn number(target: Target) -> NumberSpec {
         greeting: None,
         hours: None,
         record: None,
+        alerting: Default::default(),
     }
 }
 

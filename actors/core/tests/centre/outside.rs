@@ -45,6 +45,7 @@ fn beside_old() -> Site {
             greeting: None,
             hours: None,
             record: None,
+            alerting: Default::default(),
         };
         site.numbers.insert(number.to_string(), spec);
     }

@@ -223,6 +223,8 @@ fn step() -> impl Strategy<Value = Step> {
 fn centre() -> World {
     let mut world = World::at_work(&["amy", "bob"]);
     put_in_force(&mut world, busy_site());
+    crate::follow_me::set(&mut world, "1003", &["0882", "1004"], 0);
+    crate::follow_me::set(&mut world, "1002", &["0883"], 3_000);
     world
 }
 
@@ -230,6 +232,11 @@ fn centre() -> World {
 fn busy_site() -> Site {
     let mut site = site();
     crate::secret::add_card(&mut site);
+    site.agents
+        .get_mut(&AgentId::from("bob"))
+        .expect("an agent")
+        .outside
+        .number = Some("0884".to_owned());
     site.workplace.outcomes = ["order", "question"].map(str::to_owned).to_vec();
     let spec = HoursSpec {
         timezone: "UTC".to_string(),
@@ -241,8 +248,11 @@ fn busy_site() -> Site {
     let group = RingGroupSpec {
         members: members.collect(),
         ring: RingOrder::InTurn,
+        outside: vec![(1, "0881".to_owned())],
+        confirm: true,
         ring_ms: 5_000,
         otherwise: Some(Target::Queue(QueueName::from("sales"))),
+        ..RingGroupSpec::default()
     };
     let name = GroupName::from("office");
     site.ring_groups.insert(name.clone(), group);
@@ -252,6 +262,7 @@ fn busy_site() -> Site {
         greeting: None,
         hours: None,
         record: None,
+        alerting: Default::default(),
     };
     site.numbers.insert("600".to_string(), number);
     let sales = site.queues.get_mut(&QueueName::from("sales"));
@@ -308,6 +319,7 @@ fn add_menus(site: &mut Site) {
             greeting: None,
             hours: None,
             record: None,
+            alerting: Default::default(),
         };
         site.numbers.insert(number.to_string(), spec);
     }
@@ -459,7 +471,12 @@ fn play(world: &mut World, step: &Step) {
         }
         Step::Key { call } => {
             if let Some(call) = live_call(world, call) {
-                let leg = world.row(call).legs[0].id;
+                let legs = world.row(call).legs;
+                let leg = legs
+                    .iter()
+                    .find(|leg| leg.is_confirming())
+                    .unwrap_or(&legs[0])
+                    .id;
                 let key = strowger_core::ivr::speech::DtmfDigit::parse('1').expect("a key");
                 let pressed = Observation::KeyPressed { leg, key };
                 let pressed = by_caller(world, call, MenuAnswer::Key(key), pressed);

@@ -132,6 +132,7 @@ pub fn rehearsal_site(lines: &[Line], staff: Staff<'_>) -> Site {
             greeting: None,
             hours: None,
             record: None,
+            alerting: Default::default(),
         };
         site.numbers.insert(format!("40{n}"), number);
     }

@@ -19,6 +19,7 @@ fn group(ring: RingOrder, otherwise: Option<Target>) -> Site {
         ring,
         ring_ms: 10_000,
         otherwise,
+        ..RingGroupSpec::default()
     };
     let name = GroupName::from("office");
     site.ring_groups.insert(name.clone(), spec);
@@ -28,6 +29,7 @@ fn group(ring: RingOrder, otherwise: Option<Target>) -> Site {
         greeting: None,
         hours: None,
         record: None,
+        alerting: Default::default(),
     };
     site.numbers.insert("600".to_owned(), number);
     site

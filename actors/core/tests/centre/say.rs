@@ -74,6 +74,7 @@ fn house() -> Site {
         greeting: None,
         hours: None,
         record: None,
+        alerting: Default::default(),
     };
     site.numbers.insert("5001".into(), number);
     site

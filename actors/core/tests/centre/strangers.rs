@@ -170,6 +170,7 @@ fn a_stranger_who_is_refused_leaves_no_record_and_no_event() {
         greeting: None,
         hours: None,
         record: None,
+        alerting: Default::default(),
     };
     site.numbers.insert("4010".to_string(), to_1006);
     let mut world = World::with_site(site);

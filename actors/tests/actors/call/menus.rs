@@ -56,6 +56,7 @@ pub fn flow() -> Site {
         greeting: None,
         hours: None,
         record: None,
+        alerting: Default::default(),
     };
     site.numbers.insert(String::from("5001"), number);
     site

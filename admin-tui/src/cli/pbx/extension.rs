@@ -54,6 +54,8 @@ pub enum ExtensionVerb {
     },
     /// Set call forwarding; an empty number clears a rule
     Forward(ForwardArgs),
+    /// Show or set Follow Me: other numbers ring with the extension's own phones
+    FollowMe(super::follow_me::FollowMeArgs),
     /// Set do not disturb (DND): phones do not ring and callers get a busy signal
     Dnd {
         /// Extension number
@@ -124,6 +126,7 @@ pub fn run(session: &Session, verb: ExtensionVerb) -> Result<Exit, Failure> {
             }
         }
         ExtensionVerb::Forward(wish) => forward(session, wish),
+        ExtensionVerb::FollowMe(args) => super::follow_me::run(session, args),
         ExtensionVerb::Dnd { name, state } => session.act(Action::ExtensionDnd {
             extension: name,
             on: state == OnOff::On,

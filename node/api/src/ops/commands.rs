@@ -66,6 +66,7 @@ pub static COMMANDS: &[Operation] = &[
     action("trunk off, on", "trunk_use", [All, No, No]),
     action("extension forward", "extension_forward", [Queues, No, Own]),
     action("extension dnd", "extension_dnd", [Queues, No, Own]),
+    action("extension follow-me", "extension_follow_me", [Queues, No, Own]),
     action("node drain", "node_drain", [No, No, No]),
     action("node undrain", "node_undrain", [No, No, No]),
     action("node remove", "node_remove", [No, No, No]),

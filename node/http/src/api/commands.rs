@@ -6,6 +6,7 @@ use strowger_core::acd::agent::AgentActivity;
 use strowger_core::acd::monitoring::MonitorMode;
 use strowger_core::call::CallRow;
 use strowger_core::ids::{AgentId, CallId, CustomerId, Extension, HoursName, NodeId, TrunkName};
+use strowger_core::pbx::follow_me::FollowMeChange;
 use strowger_core::state::command::{Action, Command};
 use strowger_core::time::TimeMs;
 use strowger_service::commit::WORDS_MAX;
@@ -284,6 +285,23 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
                 [always, busy, no_answer, unreachable],
                 no_answer_s,
             ),
+        },
+        api::Action::ExtensionFollowMe {
+            extension,
+            enabled,
+            numbers,
+            delay_s,
+            ring_s,
+            confirm,
+        } => Action::FollowMe {
+            extension: Extension::from(extension),
+            change: FollowMeChange {
+                enabled,
+                numbers,
+                delay_ms: delay_s.map(|s| s.saturating_mul(1_000)),
+                ring_ms: ring_s.map(|s| s.saturating_mul(1_000)),
+                confirm,
+            },
         },
         api::Action::ExtensionDnd { extension, on } => Action::DoNotDisturb {
             extension: Extension::from(extension),

@@ -156,7 +156,7 @@ impl CdrTotals {
     fn add_trunks(&mut self, row: &CdrRow, is_counted: bool, terms: Option<&BillingTerms>) {
         let mut seen = Vec::new();
         for leg in &row.legs {
-            let name = match (&leg.role, &row.trunk) {
+            let name = match (leg.transport_role(), &row.trunk) {
                 (LegRole::Trunk(name, _), _) | (LegRole::Caller, Some(name)) => name,
                 _ => continue,
             };
@@ -169,7 +169,7 @@ impl CdrTotals {
             }
             let ended_at = leg.ended_at.unwrap_or(row.ended_at);
             trunk.legs.push((leg.started_at, ended_at));
-            let Some(answered_at) = leg.answered_at.filter(|_| is_counted) else {
+            let Some(answered_at) = leg.connected_at().filter(|_| is_counted) else {
                 continue;
             };
             match leg.target {

@@ -159,16 +159,28 @@ impl Reader {
 
     /// Refuses a forward that would make a route end at an external number, which only administrators may configure.
     pub fn permit_forward(&self, action: &Action) -> Result<(), ApiError> {
-        let Action::ExtensionForward {
-            extension,
-            always,
-            busy,
-            no_answer,
-            unreachable,
-            ..
-        } = action
-        else {
-            return Ok(());
+        let (extension, numbers): (_, Vec<&String>) = match action {
+            Action::ExtensionForward {
+                extension,
+                always,
+                busy,
+                no_answer,
+                unreachable,
+                ..
+            } => (
+                extension,
+                [always, busy, no_answer, unreachable]
+                    .into_iter()
+                    .flatten()
+                    .collect(),
+            ),
+            Action::ExtensionFollowMe {
+                extension,
+                enabled: None | Some(true),
+                numbers,
+                ..
+            } => (extension, numbers.iter().flatten().collect()),
+            _ => return Ok(()),
         };
         let extension = Extension::from(extension.as_str());
         let state = self.state();
@@ -184,7 +196,23 @@ impl Reader {
                     .extensions
                     .contains(&extension)
         };
-        let mut numbers = [always, busy, no_answer, unreachable].into_iter().flatten();
+        // Turning Follow Me on activates its stored list.
+        let activates = matches!(
+            action,
+            Action::ExtensionFollowMe {
+                enabled: Some(true),
+                numbers: None,
+                ..
+            }
+        );
+        let stored = state
+            .forwarding
+            .get(&(active.site.tenant.clone(), extension.clone()))
+            .filter(|_| activates);
+        let mut numbers = stored
+            .into_iter()
+            .flat_map(|row| &row.follow_me.numbers)
+            .chain(numbers);
         if numbers.any(|to| !to.is_empty() && chain(&extension, to).is_external)
             && active.site.extension_routes().iter().any(is_diverted)
         {

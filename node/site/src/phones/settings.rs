@@ -293,6 +293,7 @@ mod tests {
             greeting: None,
             hours: None,
             record: None,
+            alerting: Default::default(),
         };
         let mut site = Site {
             service_addresses: [1, 2, 3].map(|n| IpAddr::from([192, 0, 2, n])).into(),

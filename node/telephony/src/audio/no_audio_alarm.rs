@@ -155,7 +155,7 @@ fn named(ports: Option<RangeInclusive<u16>>) -> String {
 
 /// The trunk beyond which the far end of a leg is.
 fn trunk_of<'c>(call: &'c CallRow, leg: &'c LegRow) -> Option<&'c TrunkName> {
-    match &leg.role {
+    match leg.transport_role() {
         LegRole::Trunk(name, _) => Some(name),
         LegRole::Caller => call.from.trunk.as_ref(),
         LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => None,

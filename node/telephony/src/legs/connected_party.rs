@@ -57,7 +57,12 @@ pub(super) fn caller_id_for(
             Mask::for_phone(&state, call, role),
         )
     };
-    let shown = named(shared, &call.tenant, &party, &mask);
+    let mut shown = named(shared, &call.tenant, &party, &mask);
+    // A carrier takes no masked number, so an agent on an outside number gets it withheld.
+    shown.hidden |= call.leg(leg).is_some_and(|row| {
+        row.external.is_some()
+            && !Mask::for_phone(&shared.state.read(), call, &row.role).shows_numbers()
+    });
     shared
         .legs
         .with_entry(leg, |entry| entry.connected = Some(party));

@@ -139,7 +139,7 @@ pub(super) fn can_dial_feature_codes(shared: &Shared, leg: LegId) -> bool {
     let Some(row) = state.calls.get(&call) else {
         return false;
     };
-    let is_ours = row.leg(leg).is_some_and(|leg| match &leg.role {
+    let is_ours = row.leg(leg).is_some_and(|leg| match leg.transport_role() {
         LegRole::Caller => row.from.extension.is_some(),
         LegRole::Extension(_) | LegRole::Agent(_) => true,
         LegRole::Trunk(..) | LegRole::Supervisor(_) => false,

@@ -34,7 +34,7 @@ impl NodeLegs {
             let state = shared.state.read();
             let row = state.calls.get(&call);
             row.is_some_and(|row| {
-                row.leg(leg).is_some_and(|one| match &one.role {
+                row.leg(leg).is_some_and(|one| match one.transport_role() {
                     LegRole::Caller => row.from.trunk.is_some(),
                     LegRole::Trunk(..) => true,
                     LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => false,

@@ -284,7 +284,9 @@ impl NodeLegs {
         }
         let caller = call.caller().map(|row| row.id);
         let address = call.address;
-        let role = call.leg(leg).map_or(&LegRole::Caller, |row| &row.role);
+        let role = call
+            .leg(leg)
+            .map_or(&LegRole::Caller, LegRow::transport_role);
         let far = FarEnd::for_callee(role, target, flow.remote.ip());
         let need = need(&shared.state.read(), call);
         // When an emergency service answers, the caller's ports must be open.
@@ -367,12 +369,16 @@ impl NodeLegs {
         if target.flow.is_none() {
             headers.extend(self.max_forwards(call));
         }
+        let mut from = caller_id::outbound_from_header(&shown, &way.host, way.account.as_deref());
+        if let Some(anonymous) = from.display.as_mut().filter(|_| shown.hidden) {
+            anonymous.insert_str(0, shared.state.read().name_prefix(call, role));
+        }
         let spec = InviteSpec {
             token,
             target: way.uri,
             flow,
             route: way.route,
-            from: caller_id::outbound_from_header(&shown, &way.host, way.account.as_deref()),
+            from,
             to: NameAddr::new(to),
             sdp: Some(offers.first),
             other_sdps: offers.others,

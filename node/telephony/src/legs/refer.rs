@@ -29,7 +29,9 @@ pub(super) fn on_refer(
         // The old owner of the leg may have committed this request.
         let told = row.and_then(|row| row.transfer_report_for(leg));
         let is_known = told.is_some_and(|told| told.request == request);
-        let may = row.is_some_and(|row| state.can_transfer(row, leg));
+        let may = row.is_some_and(|row| {
+            state.can_transfer(row, leg) && row.leg(leg).is_some_and(|leg| leg.external.is_none())
+        });
         (is_known, may)
     };
     let may_change = |entry: &mut LegEntry| entry.check_change_rate_limit(Instant::now());

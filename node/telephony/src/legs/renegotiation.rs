@@ -174,7 +174,7 @@ pub(super) fn on_probe_rejected(shared: &Shared, leg: LegId, status: u16) {
         let state = shared.state.read();
         let call = shared.legs.call_of(leg);
         let row = call.and_then(|call| state.calls.get(&call)?.leg(leg));
-        row.is_some_and(|row| matches!(row.role, LegRole::Agent(_)))
+        row.is_some_and(|row| matches!(row.transport_role(), LegRole::Agent(_)))
     };
     if status == 481 && is_agents {
         shared.legs.with_entry(leg, |entry| {

@@ -361,7 +361,7 @@ impl NodeLegs {
         };
         let state = self.shared.state.read();
         let mut far = match (&row.target, state.site(&call.tenant)) {
-            (Some(target), _) => FarEnd::for_callee(&row.role, target, host),
+            (Some(target), _) => FarEnd::for_callee(row.transport_role(), target, host),
             (None, Some(site)) => FarEnd::for_caller(site, &state.party_at(call, row), host),
             (None, None) => FarEnd::UNKNOWN,
         };
@@ -408,7 +408,7 @@ impl NodeLegs {
         let (shared, leg) = (&self.shared, row.id);
         let recent = {
             let now = shared.state.read().meta.now;
-            now.since(row.answered_at.unwrap_or_default()) < ANSWER_REPEATED_MS
+            now.since(row.connected_at().unwrap_or_default()) < ANSWER_REPEATED_MS
         };
         let prepared = shared.legs.with_entry(leg, |entry| {
             let kept = entry.kept.as_ref();

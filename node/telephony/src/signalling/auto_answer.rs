@@ -32,7 +32,7 @@ fn is_asked(state: &State, call: &CallRow, role: &LegRole) -> bool {
 }
 
 /// The headers for a leg of this call to this party. Phones know one or the other of them; those
-/// that know none ring.
+/// that know none ring. Without auto-answer, Alert-Info carries the call's distinctive ring.
 pub fn headers(
     state: &State,
     call: &CallRow,
@@ -40,7 +40,11 @@ pub fn headers(
     host: &str,
 ) -> Vec<(HeaderName, String)> {
     if !is_asked(state, call, role) {
-        return Vec::new();
+        let ring = state.alert_info(call, role);
+        return ring
+            .map(|value| (HeaderName::AlertInfo, value.to_owned()))
+            .into_iter()
+            .collect();
     }
     vec![
         (HeaderName::CallInfo, format!("<sip:{host}>;answer-after=0")),

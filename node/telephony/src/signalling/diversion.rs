@@ -22,7 +22,7 @@ pub fn headers(
         let state = shared.state.read();
         let mut diverted = state.diversions(call, leg);
         let site = state.site(&call.tenant);
-        if let LegRole::Trunk(name, _) = &leg.role
+        if let LegRole::Trunk(name, _) = leg.transport_role()
             && let Some((site, trunk)) = site.and_then(|site| Some((site, site.trunks.get(name)?)))
         {
             for one in &mut diverted {
@@ -73,6 +73,7 @@ fn written(diverted: &[DiversionEntry], to: &Uri, host: &str) -> Vec<(HeaderName
 fn reason(why: ForwardReason) -> &'static str {
     match why {
         ForwardReason::Phone | ForwardReason::Transfer => "deflection",
+        ForwardReason::FollowMe => "follow-me",
         ForwardReason::Set(ForwardWhen::Always) => "unconditional",
         ForwardReason::Set(ForwardWhen::Busy) => "user-busy",
         ForwardReason::Set(ForwardWhen::NoAnswer) => "no-answer",
@@ -84,7 +85,7 @@ fn reason(why: ForwardReason) -> &'static str {
 fn cause(why: ForwardReason) -> u16 {
     match why {
         ForwardReason::Phone | ForwardReason::Transfer => 480,
-        ForwardReason::Set(ForwardWhen::Always) => 302,
+        ForwardReason::FollowMe | ForwardReason::Set(ForwardWhen::Always) => 302,
         ForwardReason::Set(ForwardWhen::Busy) => 486,
         ForwardReason::Set(ForwardWhen::NoAnswer) => 408,
         ForwardReason::Set(ForwardWhen::Unreachable) => 503,

@@ -136,7 +136,7 @@ fn may_be_told(shared: &Shared, leg: LegId, cause: Cause) -> bool {
     };
     let state = shared.state.read();
     let row = state.calls.get(&call);
-    let own = row.and_then(|row| Some((row, &row.leg(leg)?.role)));
+    let own = row.and_then(|row| Some((row, row.leg(leg)?.transport_role())));
     own.is_some_and(|(row, role)| match role {
         LegRole::Agent(agent) => {
             row.agent.as_ref() != Some(agent) && !row.is_auto_answer_redial(leg)

@@ -717,7 +717,8 @@ impl World {
                         seen.legs.entry(leg).or_default().announced = true;
                         reports.push(Observation::Introduced { leg });
                     }
-                    Audio::Say(_, said) if said.is_pin_prompt() => {}
+                    Audio::Say(_, said)
+                        if said.is_pin_prompt() || said == Announcement::ConfirmCall => {}
                     Audio::Tone(_) | Audio::Report(_) | Audio::Say(..) => {
                         reports.push(Observation::Confirmed { leg });
                     }

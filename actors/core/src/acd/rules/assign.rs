@@ -185,7 +185,7 @@ impl State {
         for search in searches {
             self.push_head(&mut heads, search, PoolCursor::Start);
         }
-        while let Some(((_, call), (search, cursor))) = heads.pop_last() {
+        while let Some(((precedence, call), (search, cursor))) = heads.pop_last() {
             let agents = self.select_agents(&search, call);
             if let Some(first) = agents.first() {
                 let callback = self.queued_callback(call).map(|row| row.tenant.clone());
@@ -198,12 +198,22 @@ impl State {
                 } else {
                     self.offer_call(call, &search, &agents);
                 }
+                let is_undialled = tenant.as_ref().is_some_and(|tenant| {
+                    agents
+                        .iter()
+                        .all(|agent| self.is_undiallable(&(tenant.clone(), agent.clone())))
+                });
                 for agent in agents {
                     if let Some(tenant) = tenant.clone() {
                         self.place_agent(&(tenant, agent));
                     }
                 }
                 self.place_call(call);
+                if is_undialled && matches!(search, AgentSearch::Pool(_)) {
+                    // These agents have left the pool, and the caller keeps the turn.
+                    heads.insert((precedence, call), (search, cursor));
+                    continue;
+                }
             }
             let more = match &search {
                 AgentSearch::Pool(id) => self
@@ -345,6 +355,7 @@ mod tests {
             greeting: None,
             hours: None,
             record: None,
+            alerting: Default::default(),
         };
         let spec = QueueSpec::basic(Strategy::LongestIdle, 15_000, 0, 0);
         let caller = (Extension::from("1001"), ExtensionSpec::default());

@@ -13,6 +13,7 @@ pub mod monitoring;
 pub(crate) mod offer;
 pub(crate) mod outage;
 pub mod queue_order;
+pub(crate) mod queue_pickup;
 pub(crate) mod queued_extensions;
 pub(crate) mod queued_guests;
 pub(crate) mod queues;

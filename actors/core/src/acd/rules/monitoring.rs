@@ -16,6 +16,7 @@ use crate::call::{
     CallRow, Cause, ConfirmationTone, DesiredLegState, LegRole, LegRow, LegTarget, ObservedLegState,
 };
 use crate::ids::{CallId, Extension, LegId, QueueName, TenantId, TokenId};
+use crate::ivr::speech::Announcement;
 use crate::limits;
 use crate::operations::event::Value;
 use crate::pbx::rules::forward::is_ringing_leg;
@@ -80,6 +81,11 @@ impl CallRow {
             // The phone rings, or is being let go.
             LegRole::Supervisor(_) => return Audio::Silence,
             LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Trunk(..) => {}
+        }
+        if leg.is_confirming()
+            && let Some(language) = leg.external.as_ref().and_then(|external| external.confirm)
+        {
+            return Audio::Say(language, Announcement::ConfirmCall);
         }
         let own = self.stage.handler().audio(self, leg, observed);
         if let Some(notice) = self.recording_notice_for(leg, &own, observed) {

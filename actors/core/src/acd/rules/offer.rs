@@ -49,6 +49,9 @@ impl State {
         for agent in agents {
             let key = (tenant.clone(), agent.clone());
             let Some(leg) = self.ring_agent(call, &key) else {
+                if self.is_undiallable(&key) {
+                    continue;
+                }
                 break;
             };
             first.get_or_insert(leg);
@@ -60,6 +63,13 @@ impl State {
             self.event("call.offered", call, fields);
         }
         let Some(first) = first else {
+            if agents
+                .iter()
+                .all(|agent| self.is_undiallable(&(tenant.clone(), agent.clone())))
+                && !agents.is_empty()
+            {
+                return;
+            }
             // The row is full of legs that are still to end.
             self.clear_call(call, (Disposition::Failed, Cause::CONGESTION));
             return;
@@ -73,22 +83,45 @@ impl State {
     }
 
     /// Adds a leg for each phone of an agent; the first one's id, or `None` when the row
-    /// has no room for them.
+    /// has no room for them or nothing can be dialled.
     fn ring_agent(&mut self, call: CallId, key: &TenantKey<AgentId>) -> Option<LegId> {
         let targets = self.agent_targets(key);
-        if targets.is_empty() || !self.make_leg_room(call, targets.len()) {
+        let wanted = targets.len() + usize::from(self.has_outside_phone(key));
+        if wanted == 0 || !self.make_leg_room(call, wanted) {
             return None;
         }
-        let mut first = None;
-        for target in targets {
-            self.add_leg(call, LegRole::Agent(key.1.clone()), target);
-            let added = self.calls.get(&call).and_then(|row| row.legs.last());
-            first = first.or(added.map(|leg| leg.id));
-        }
-        let first = first?;
+        let first = self.add_agent_legs(call, key, targets)?;
         let queue = self.calls.get(&call)?.visit.as_ref()?.queue.clone();
         self.record_offer(call, key, &queue, first);
         Some(first)
+    }
+
+    /// Rings an agent's phones and outside number, and returns the first leg. Without one, the agent is skipped for a while.
+    pub(crate) fn add_agent_legs(
+        &mut self,
+        call: CallId,
+        key: &TenantKey<AgentId>,
+        targets: Vec<LegTarget>,
+    ) -> Option<LegId> {
+        let mut first = None;
+        for target in targets {
+            first.get_or_insert(self.add_leg(call, LegRole::Agent(key.1.clone()), target));
+        }
+        let outside = self.ring_outside_agent(call, key);
+        let first = first.or(outside);
+        if first.is_none() {
+            self.phone_failed(key, Cause::CONGESTION);
+        }
+        first
+    }
+
+    /// True for an agent who is skipped because no trunk took the call to the outside number.
+    pub(crate) fn is_undiallable(&self, key: &TenantKey<AgentId>) -> bool {
+        self.has_outside_phone(key)
+            && self
+                .agents
+                .get(key)
+                .is_some_and(|agent| agent.unreachable_until.is_some())
     }
 
     /// Notes and counts that a call rings at an agent, by this leg first.

@@ -75,7 +75,10 @@ impl State {
         let key = (row.tenant.clone(), agent.clone());
         let queue = (row.tenant.clone(), row.queue.clone());
         let targets = self.agent_targets(&key);
-        let Some(anchor) = self.pick_anchor().filter(|_| !targets.is_empty()) else {
+        let Some(anchor) = self
+            .pick_anchor()
+            .filter(|_| !targets.is_empty() || self.has_outside_phone(&key))
+        else {
             return self.back_off_callback(origin);
         };
         let id = CallId(self.mint_id());
@@ -96,18 +99,17 @@ impl State {
         self.calls.insert(call);
         self.admit_callback_call(id, &row);
         self.batch.touched.called_back.push(id);
-        let mut first = None;
-        for target in targets {
-            let leg = self.add_leg(id, LegRole::Agent(agent.clone()), target);
-            first.get_or_insert(leg);
-        }
+        let first = self.add_agent_legs(id, &key, targets);
         if let Some(row) = self.callbacks.get_mut(&origin) {
             row.state = CallbackState::Offered {
                 call: id,
                 agent: agent.clone(),
             };
         }
-        let first = first.unwrap_or_default();
+        let Some(first) = first else {
+            self.requeue_callback(id);
+            return self.finish_clearing(id);
+        };
         self.record_offer(id, &key, &queue.1, first);
         self.index_callback(origin);
         self.set_deadline(until, Deadline::Call(id));

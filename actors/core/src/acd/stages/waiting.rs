@@ -58,7 +58,7 @@ impl StageHandler for Waiting {
 
     fn on_leg_ended(&self, state: &mut State, call: CallId, leg: &LegRow) {
         if let LegRole::Agent(agent) = &leg.role
-            && !matches!(leg.want, DesiredLegState::End(_))
+            && (leg.external.is_some() || !matches!(leg.want, DesiredLegState::End(_)))
         {
             state.agent_declined(call, agent, leg.cause.unwrap_or(Cause::CANCELLED));
         }

@@ -109,6 +109,9 @@ impl State {
         let Some(call) = self.calls.get_mut_quietly(&id) else {
             return;
         };
+        if call.leg(leg).is_some_and(|row| row.external.is_some()) {
+            return;
+        }
         call.paced_since = None;
         if let Some(dial) = call
             .auto_dial

@@ -305,6 +305,9 @@ impl State {
             Action::Forward { extension, wish } => {
                 self.set_forwards(&(tenant.clone(), extension), wish)
             }
+            Action::FollowMe { extension, change } => {
+                self.set_follow_me(&(tenant.clone(), extension), change)
+            }
             Action::DoNotDisturb { extension, on } => {
                 self.set_do_not_disturb(&(tenant.clone(), extension), on)
             }

@@ -69,7 +69,11 @@ impl State {
         PresentedParty {
             shown: self.presented_caller_id(call, role),
             customer,
-            before: format!("{back}{}", self.client_called(call, role)),
+            before: format!(
+                "{back}{}{}",
+                self.client_called(call, role),
+                self.name_prefix(call, role)
+            ),
         }
     }
 
@@ -114,7 +118,7 @@ impl State {
         let client = self.client_called(call, &leg.role);
         let has_words = told.is_some_and(|told| told.before != client);
         let is_needed = has_words || !overheard.is_empty();
-        let is_of_house = match leg.role {
+        let is_of_house = match leg.transport_role() {
             LegRole::Caller => call.from.extension.is_some(),
             LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => true,
             LegRole::Trunk(..) => false,
@@ -194,8 +198,13 @@ impl State {
             return None;
         };
         let trunk = self.site(&call.tenant)?.trunks.get(name)?;
-        let leg = call.legs.iter().rev().find(|leg| leg.role == *role)?;
-        let is_forwarded = leg.forwarded.is_some() || call.outside.is_some();
+        let leg = call
+            .legs
+            .iter()
+            .rev()
+            .find(|leg| leg.transport_role() == role)?;
+        let is_forwarded =
+            leg.forwarded.is_some() || leg.external.is_some() || call.outside.is_some();
         let is_inbound =
             call.from.trunk.is_some() && call.callback.is_none() && call.emergency.is_none();
         if !trunk.forwards_original_caller
@@ -226,7 +235,11 @@ impl State {
         let own = if dials { &call.to } else { &from.number };
         // Beyond a trunk, a forwarded call shows the extension that forwards: carriers refuse
         // numbers that are not the customer's.
-        let leg = call.legs.iter().rev().find(|leg| leg.role == *role);
+        let leg = call
+            .legs
+            .iter()
+            .rev()
+            .find(|leg| leg.transport_role() == role);
         let forwarder = leg.and_then(|leg| leg.forwarded.as_ref());
         let forwarder = forwarder.map(|forwarded| forwarded.by.to_string());
         let own = forwarder.as_ref().filter(|_| beyond).unwrap_or(own);
@@ -262,7 +275,8 @@ impl State {
         // A rule that changes numbers is made for those of the house. For a caller from outside whom
         // the site sends out again, the far end is shown the number that was dialled.
         let is_changed = trunk.is_some_and(|(_, spec)| spec.caller_id.rewrites_numbers());
-        let is_foreign = call.outside.is_some() && from.e164.is_some() && forwarder.is_none();
+        let is_routed = call.outside.is_some() || leg.is_some_and(|leg| leg.external.is_some());
+        let is_foreign = is_routed && from.e164.is_some() && forwarder.is_none();
         let own = if is_changed && is_foreign {
             &call.to
         } else {

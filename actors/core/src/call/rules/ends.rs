@@ -51,7 +51,9 @@ impl CallRow {
         match &leg.role {
             role if self.callback.is_some() => *role == LegRole::Caller,
             LegRole::Extension(extension) => extension.as_str() == self.to,
-            LegRole::Trunk(..) => leg.forwarded.is_none() && leg.epochs == 0,
+            LegRole::Trunk(..) => {
+                leg.forwarded.is_none() && leg.external.is_none() && leg.epochs == 0
+            }
             LegRole::Agent(_) => self.last_effective_transfer().is_none(),
             LegRole::Caller | LegRole::Supervisor(_) => false,
         }
@@ -92,7 +94,7 @@ impl State {
     pub fn endpoint_at(&self, call: &CallRow, leg: &LegRow) -> CallEndpoint {
         let is_outside = |leg: &&LegRow| match leg.role {
             LegRole::Caller => call.from.extension.is_none() || call.callback.is_some(),
-            LegRole::Trunk(..) => leg.answered_at.is_some(),
+            LegRole::Trunk(..) => leg.answered_at.is_some() && leg.external.is_none(),
             LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => false,
         };
         let outside = call.legs.iter().filter(is_outside);

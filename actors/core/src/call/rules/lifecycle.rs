@@ -6,6 +6,7 @@ use crate::call::{
     CallRow, Cause, Codec, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
 };
 use crate::ids::{CallId, HoursName, LegId};
+use crate::ivr::speech::DtmfDigit;
 use crate::operations::event::Value;
 use crate::pbx::dial_plan::{Destination, route};
 use crate::pbx::rules::transfer::TransferMode;
@@ -52,6 +53,7 @@ impl State {
             return Reply::CallRefused(Cause::BLOCKED);
         }
         let destination = self.route_arrival(&site, &arrived);
+        let destination = self.or_follow_me_code(&site, &arrived.from, &arrived.to, destination);
         if let Some(cause) =
             self.unlogged_limit_rejection(&arrived.tenant, &arrived.from, &destination)
         {
@@ -245,17 +247,13 @@ impl State {
                         stage.handler().on_playback_finished(self, id);
                     }
                 }
-                Observation::KeyPressed { leg, key } => {
-                    let caller = self.calls.get(&id).and_then(CallRow::caller);
-                    let is_callers = caller.is_some_and(|caller| caller.id == leg);
-                    let stage = self.stage_of(id, leg).filter(|_| is_callers);
-                    if let Some(stage) = stage.filter(|_| !self.handle_recording_opt_out(id, key)) {
-                        stage.handler().on_dtmf(self, id, key);
-                    }
-                }
+                Observation::KeyPressed { leg, key } => self.digit_received(id, leg, key),
                 Observation::LegSilent { leg, other_than } => {
                     self.record_failed_address(id, leg, other_than);
-                    if let Some(stage) = self.stage_of(id, leg) {
+                    let row = self.calls.get(&id).and_then(|call| call.leg(leg));
+                    if row.is_some_and(|row| row.external.is_some()) {
+                        self.attempt_timed_out(id, leg);
+                    } else if let Some(stage) = self.stage_of(id, leg) {
                         stage.handler().on_no_response(self, id, leg);
                     }
                 }
@@ -324,6 +322,18 @@ impl State {
         }
     }
 
+    fn digit_received(&mut self, id: CallId, leg: LegId, key: DtmfDigit) {
+        if self.handle_confirmation_digit(id, leg, key).is_some() {
+            return;
+        }
+        let caller = self.calls.get(&id).and_then(CallRow::caller);
+        let is_callers = caller.is_some_and(|caller| caller.id == leg);
+        let stage = self.stage_of(id, leg).filter(|_| is_callers);
+        if let Some(stage) = stage.filter(|_| !self.handle_recording_opt_out(id, key)) {
+            stage.handler().on_dtmf(self, id, key);
+        }
+    }
+
     fn note_admitted(&mut self, id: CallId) {
         if let Some(call) = self.calls.get_mut_quietly(&id) {
             call.unconfirmed_since = None;
@@ -366,6 +376,9 @@ impl State {
         self.update_trunk_health(id, leg_id, None);
         self.record_contact_answer(id, &leg);
         self.start_billing(leg_id);
+        if self.await_confirmation(id, leg_id).is_some() {
+            return;
+        }
         self.arm_duration(id, leg_id);
         let Some(stage) = self.stage_of(id, leg_id).filter(|_| !leg.late) else {
             return;
@@ -422,10 +435,11 @@ impl State {
             self.update_trunk_health(id, leg_id, Some(cause));
             self.release_leg_channel(&trunk, (id, leg_id), cause);
         }
-        if leg.answered_at.is_some() || !Self::is_failover_cause(cause) {
+        if leg.connected_at().is_some() || !Self::is_failover_cause(cause) {
             // Before the call goes on elsewhere, so that it does not count twice.
             self.close_bill(leg_id, ended_at);
         }
+        self.fail_over_external(id, &leg);
         match stage
             .handler()
             .caller_hangup_ending(cause)
@@ -487,6 +501,7 @@ impl State {
         self.screen_pop_due(id);
         self.transferors_due(id);
         self.monitors_due(id);
+        self.confirmations_due(id);
         self.confirm_ringing(id);
         self.confirm_bot_session(id);
         self.dial_paced(id);

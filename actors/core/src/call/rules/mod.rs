@@ -1,6 +1,8 @@
 //! Call control: the rules that `apply` runs.
 
 pub(crate) mod actions;
+pub(crate) mod alerting;
+pub(crate) mod answer_confirmation;
 pub mod connected_party;
 mod data;
 pub(crate) mod duration;

@@ -19,13 +19,55 @@ use crate::time::TimeMs;
 impl Stage {
     /// Phones of the dialled party ring, until `until` at the latest.
     pub(crate) fn ringing(until: TimeMs) -> Self {
-        Self::Ringing(Ringing { until, group: None })
+        Self::Ringing(Ringing {
+            until,
+            ..Ringing::default()
+        })
     }
 
     /// Members of a ring group ring, until `until` at the latest.
     pub(crate) fn ringing_group(until: TimeMs, group: GroupRing) -> Self {
         let group = Some(group);
-        Self::Ringing(Ringing { until, group })
+        Self::Ringing(Ringing {
+            until,
+            group,
+            ..Ringing::default()
+        })
+    }
+}
+
+impl Ringing {
+    /// True for a ring group or Follow Me, whose phones' own forwarding and timeouts do not apply.
+    pub(crate) fn is_list(&self) -> bool {
+        self.group.is_some() || self.follow_me.is_some()
+    }
+}
+
+impl CallRow {
+    /// The state of a call that rings.
+    pub(crate) fn ringing(&self) -> Option<&Ringing> {
+        match &self.stage {
+            Stage::Ringing(ringing) => Some(ringing),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn ringing_mut(&mut self) -> Option<&mut Ringing> {
+        match &mut self.stage {
+            Stage::Ringing(ringing) => Some(ringing),
+            _ => None,
+        }
+    }
+
+    /// True while phones ring that may forward the call.
+    pub(crate) fn may_forward(&self) -> bool {
+        self.ringing().is_some_and(|ringing| !ringing.is_list())
+    }
+
+    /// True while an external leg waits to be redialled after a node failure.
+    pub(crate) fn awaits_redial(&self) -> bool {
+        self.ringing()
+            .is_some_and(|ringing| !ringing.redial.is_empty())
     }
 }
 
@@ -99,6 +141,7 @@ impl StageHandler for Ringing {
     }
 
     fn on_deadline(&self, state: &mut State, call: CallId) {
+        state.follow_me_due(call);
         if state.forward_unanswered(call) || self.until > state.meta.now {
             return;
         }
@@ -137,7 +180,8 @@ impl State {
 
     /// A phone of the dialled party has refused, or could not be reached: the next attempt follows.
     pub(crate) fn attempt_failed(&mut self, id: CallId, leg: &LegRow) {
-        let is_trunk = matches!(leg.role, LegRole::Trunk(..));
+        // An external leg has failed over already.
+        let is_trunk = leg.is_outside_party();
         if is_trunk && self.emergencies.contains(&id) {
             // `rules::emergency` dials the next trunk for the calls that are noted here.
             self.undialled.insert(id);
@@ -157,22 +201,22 @@ impl State {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
-        let waits = call.leg(leg).is_some_and(|row| {
-            matches!(row.role, LegRole::Trunk(..))
+        let waiting = call.leg(leg).filter(|row| {
+            matches!(row.transport_role(), LegRole::Trunk(..))
                 && row.seen == crate::call::ObservedLegState::Fresh
                 && row.want == DesiredLegState::Alert
         });
-        if !waits {
+        let Some(waiting) = waiting.cloned() else {
             return;
-        }
+        };
         if self.emergencies.contains(&id) {
             // The first answer gets the call, so an attempt that might still ring is not cancelled.
             return self.dial_emergency(id);
         }
-        let forwarded = call.leg(leg).and_then(|leg| leg.forwarded.clone());
+
         // This leg is marked as ending for a moment, so that limits do not count it against its replacement.
         self.mark_ending(id, leg, Cause::from_status(408));
-        let has_next = self.dial_out(id, forwarded).is_ok();
+        let has_next = self.dial_next_trunk(id, &waiting);
         if let Some(row) = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg)) {
             row.want = DesiredLegState::Alert;
         }

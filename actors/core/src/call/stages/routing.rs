@@ -24,7 +24,7 @@ use crate::operations::event::Value;
 use crate::pbx::dial_plan::{Destination, FeatureCode, route};
 use crate::pbx::forwarding::ForwardWhen;
 use crate::pbx::ring_group::GroupRing;
-use crate::site::{RingOrder, Script, Target};
+use crate::site::{GroupMember, RingOrder, Script, Target};
 use crate::state::{Deadline, State, TenantKey};
 use crate::statistics::rules::counted::QueueContact;
 use crate::statistics::tally::Fact;
@@ -352,12 +352,17 @@ impl State {
         let conditions = [
             (ForwardWhen::Always, !is_help),
             (ForwardWhen::Busy, is_busy),
-            (ForwardWhen::Unreachable, targets.is_empty()),
         ];
         for (when, _) in conditions.into_iter().filter(|(_, holds)| *holds) {
             if self.try_forward(id, &key, when, via) {
                 return None;
             }
+        }
+        if !is_help && !is_busy && self.start_follow_me(id, &key, via).is_some() {
+            return None;
+        }
+        if targets.is_empty() && self.try_forward(id, &key, ForwardWhen::Unreachable, via) {
+            return None;
         }
         if is_busy {
             return Some((Disposition::Busy, Cause::BUSY));
@@ -418,13 +423,22 @@ impl State {
             return Some((Disposition::Failed, Cause::UNKNOWN_NUMBER));
         };
         let mut turn: Vec<(Extension, Vec<LegTarget>)> = Vec::new();
-        let mut is_full = false;
-        for member in spec.members.into_iter().skip(group.rung) {
+        let (mut is_full, mut rings_outside) = (false, false);
+        for member in spec.ring_order().into_iter().skip(group.rung) {
             if is_full {
                 break;
             }
             group.rung += 1;
-            let key = (tenant.clone(), member);
+            let key = match member {
+                GroupMember::Extension(extension) => (tenant.clone(), extension.clone()),
+                GroupMember::Outside(to) => {
+                    rings_outside |= self
+                        .ring_outside_number(id, to, spec.confirm, group.forwarded.as_ref())
+                        .is_some();
+                    is_full = rings_outside && spec.ring == RingOrder::InTurn;
+                    continue;
+                }
+            };
             if self.can_ring_member(id, &key) {
                 // Beside a phone that may be switched off, the next one rings at the same time.
                 is_full = spec.ring == RingOrder::InTurn && !self.is_unresponsive(&key);
@@ -432,7 +446,7 @@ impl State {
                 turn.push((key.1, targets));
             }
         }
-        if turn.is_empty() {
+        if turn.is_empty() && !rings_outside {
             return self.leave_group(id, &group, spec.otherwise.as_ref());
         }
         let until = self.meta.now.plus(spec.ring_ms);

@@ -25,7 +25,7 @@ use crate::trunk::rules::channels::DialOutError;
 /// True while somebody we called rings.
 fn rings(call: &CallRow) -> bool {
     let mut ours = call.legs.iter().filter(|leg| leg.target.is_some());
-    ours.any(|leg| leg.is_live() && leg.want != DesiredLegState::Answer)
+    call.awaits_redial() || ours.any(|leg| leg.is_live() && leg.want != DesiredLegState::Answer)
 }
 
 /// The addresses without a holder, in the order in which they get one.
@@ -288,6 +288,14 @@ impl State {
             self.joined.remove(&leg.id);
             self.untrack_outbound_leg(id, leg);
             self.vacate_leg(id, &leg.role);
+            if leg.external.is_some() && matches!(leg.role, LegRole::Trunk(..)) {
+                if leg.want == DesiredLegState::Alert
+                    && let Some(ringing) = self.calls.get_mut(&id).and_then(CallRow::ringing_mut)
+                {
+                    ringing.redial.push(leg.id);
+                }
+                continue;
+            }
             let who = (leg.role.clone(), leg.forwarded.clone());
             if !rung.contains(&who) {
                 rung.push(who);
@@ -348,6 +356,25 @@ impl State {
         }
     }
 
+    /// The carrier has released a leg, so its phone is no longer busy with it. `None` unless it awaits a redial.
+    fn redial_released_leg(&mut self, id: CallId, leg: LegId) -> Option<()> {
+        let call = self.calls.get(&id)?;
+        let index = call
+            .ringing()?
+            .redial
+            .iter()
+            .position(|lost| *lost == leg)?;
+        let lost = call.leg(leg).cloned();
+        self.calls.get_mut(&id)?.ringing_mut()?.redial.remove(index);
+        if lost
+            .and_then(|lost| self.redial_external(id, &lost))
+            .is_none()
+        {
+            self.callee_legs_failed(id);
+        }
+        Some(())
+    }
+
     /// A channel is free again: a call that has moved to another node may wait for it.
     pub(crate) fn retry_trunk(&mut self, id: CallId) {
         let waits = self
@@ -364,9 +391,8 @@ impl State {
     /// destination may be tried again.
     fn forget_lost_attempt(&mut self, id: CallId) {
         if let Some(call) = self.calls.get_mut(&id) {
-            call.legs.retain(|leg| {
-                !(matches!(leg.role, LegRole::Trunk(..)) && leg.cause == Some(Cause::NODE_LOST))
-            });
+            call.legs
+                .retain(|leg| !(leg.is_outside_party() && leg.cause == Some(Cause::NODE_LOST)));
         }
     }
 
@@ -389,7 +415,9 @@ impl State {
         let row = self.orphaned_legs.remove(&leg)?;
         let trunk = (row.tenant, row.trunk?);
         self.free_channel(&trunk, leg);
-        self.retry_trunk(row.call);
+        if self.redial_released_leg(row.call, leg).is_none() {
+            self.retry_trunk(row.call);
+        }
         Some((trunk, row.call))
     }
 

@@ -20,13 +20,17 @@ impl CdrRow {
     /// The number of the party outside, as it stands in the record.
     pub fn external_number(&self) -> &str {
         let is_out = self.direction == Direction::Out && self.callback.is_none();
-        let dialled = self.legs.iter().find_map(|leg| match &leg.role {
-            LegRole::Trunk(_, number) => Some(number.as_str()),
-            LegRole::Caller
-            | LegRole::Extension(_)
-            | LegRole::Agent(_)
-            | LegRole::Supervisor(_) => None,
-        });
+        let dialled = self
+            .legs
+            .iter()
+            .filter(|leg| leg.external.is_none())
+            .find_map(|leg| match &leg.role {
+                LegRole::Trunk(_, number) => Some(number.as_str()),
+                LegRole::Caller
+                | LegRole::Extension(_)
+                | LegRole::Agent(_)
+                | LegRole::Supervisor(_) => None,
+            });
         match dialled {
             _ if !is_out => &self.from,
             Some(number) => number,
@@ -36,9 +40,9 @@ impl CdrRow {
 
     /// True for a call with somebody outside that was not refused at once, and for which a phone there was called.
     fn is_told_outside(&self) -> bool {
-        let is_trunks = |leg: &LegRow| matches!(leg.role, LegRole::Trunk(..));
-        let is_outside =
-            self.customer.is_some() || self.trunk.is_some() || self.legs.iter().any(is_trunks);
+        let is_outside = self.customer.is_some()
+            || self.trunk.is_some()
+            || self.legs.iter().any(LegRow::is_outside_party);
         let is_refused = matches!(
             self.disposition,
             Disposition::Rejected | Disposition::Failed

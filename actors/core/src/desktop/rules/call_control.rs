@@ -110,7 +110,9 @@ impl State {
         self.answer_phones(id, self.ringing_phones(call, row))
     }
 
-    fn answer_phones(&mut self, id: CallId, rung: Vec<LegRow>) -> Result<(), Rejection> {
+    fn answer_phones(&mut self, id: CallId, mut rung: Vec<LegRow>) -> Result<(), Rejection> {
+        // A carrier does not pass auto-answer on.
+        rung.retain(|leg| leg.external.is_none());
         let first = rung.first();
         let first = first.ok_or_else(|| Rejection::Conflict(format!("no phone rings for {id}")))?;
         if first.answers {

@@ -54,7 +54,7 @@ impl State {
     /// trunk they have the numbers that callers have there.
     pub fn diversions(&self, call: &CallRow, leg: &LegRow) -> Vec<DiversionEntry> {
         let forwarders = leg.forwarded.as_ref().map(ForwardInfo::forwarders);
-        let trunk = match &leg.role {
+        let trunk = match leg.transport_role() {
             LegRole::Trunk(name, _) => {
                 let site = self.site(&call.tenant);
                 site.and_then(|site| Some((site, site.trunks.get(name)?)))
@@ -75,7 +75,7 @@ impl State {
         });
         let mut diverted: Vec<DiversionEntry> = diverted.collect();
         // Carriers accept a foreign caller ID only beside a number of ours.
-        if diverted.is_empty() && self.original_caller(call, &leg.role).is_some() {
+        if diverted.is_empty() && self.original_caller(call, leg.transport_role()).is_some() {
             let by = leg
                 .forwarded
                 .as_ref()
@@ -106,7 +106,7 @@ impl State {
             // where the caller goes.
             return;
         };
-        if to.is_empty() || !call.is_ringing() || call.ring_group().is_some() {
+        if to.is_empty() || !call.may_forward() {
             return;
         }
         let via = row.and_then(|leg| leg.forwarded.as_ref());
@@ -165,7 +165,7 @@ impl State {
         let call = self.calls.get(&id)?;
         let forward = call.forward.as_ref()?;
         let to = forward.to.first()?;
-        if !call.is_ringing() || call.ring_group().is_some() || is_forwarded_by(call, &forward.by) {
+        if !call.may_forward() || is_forwarded_by(call, &forward.by) {
             return None;
         }
         let alone = !call.legs.iter().any(is_ringing_leg);

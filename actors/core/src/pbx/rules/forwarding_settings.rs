@@ -56,7 +56,10 @@ impl State {
     }
 
     /// The settings of an extension so far.
-    fn forwarding_of(&self, key: &TenantKey<Extension>) -> Result<ForwardingRow, Rejection> {
+    pub(crate) fn forwarding_of(
+        &self,
+        key: &TenantKey<Extension>,
+    ) -> Result<ForwardingRow, Rejection> {
         let site = self.site(&key.0);
         if !site.is_some_and(|site| site.extensions.contains_key(&key.1)) {
             return Err(Rejection::NotFound(format!("extension {}", key.1)));
@@ -120,6 +123,14 @@ impl State {
             ("do_not_disturb", u64::from(row.do_not_disturb).into()),
         ];
         self.event("extension.forwarding", &row.extension, fields);
+        let before = self
+            .forwarding
+            .get(&key)
+            .map(|known| known.follow_me.clone());
+        if before.unwrap_or_default() != row.follow_me {
+            let fields = [("enabled", Value::from(u64::from(row.follow_me.enabled)))];
+            self.event("extension.follow_me", &row.extension, fields);
+        }
         if row.is_empty() {
             self.forwarding.remove(&key);
         } else {

@@ -4,6 +4,8 @@ pub(crate) mod blf;
 pub(crate) mod blocklist;
 pub(crate) mod business_hours;
 pub(crate) mod click_to_dial;
+pub(crate) mod external_legs;
+pub(crate) mod follow_me;
 pub mod forward;
 pub(crate) mod forwarding_settings;
 pub(crate) mod no_answer;

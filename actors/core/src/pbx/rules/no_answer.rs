@@ -8,11 +8,6 @@ use crate::pbx::forwarding::ForwardWhen;
 use crate::pbx::rules::forward::{is_forwarded_by, is_ringing_leg};
 use crate::state::{State, TenantKey};
 
-/// True while phones ring that forward the call if nobody takes it: not those of a ring group.
-fn may_forward(call: &CallRow) -> bool {
-    call.is_ringing() && call.ring_group().is_none()
-}
-
 /// True for a phone that named another number instead of ringing (RFC 3261 §21.3).
 fn is_redirection(cause: Cause) -> bool {
     (300..400).contains(&cause.status)
@@ -39,7 +34,7 @@ impl State {
         if self.is_busy_or_dnd(key, None) && !self.awaits_emergency_callback(key) {
             return (!goes_on(ForwardWhen::Busy)).then_some(Cause::BUSY);
         }
-        let is_gone = self.extension_targets(key).is_empty();
+        let is_gone = self.extension_targets(key).is_empty() && self.follow_me_of(key).is_none();
         (is_gone && !goes_on(ForwardWhen::Unreachable)).then_some(Cause::NOT_REGISTERED)
     }
 
@@ -52,14 +47,14 @@ impl State {
         // A party that was passed on comes back instead, and agents leave no messages.
         let takes_message =
             self.has_mailbox(&key) && !call.is_transferring() && self.can_enter_ivr(call.id);
-        may_forward(call) && !is_forwarded_by(call, extension) && (forwards || takes_message)
+        call.may_forward() && !is_forwarded_by(call, extension) && (forwards || takes_message)
     }
 
     /// Sends a call on for which the phones of an extension have rung as long as the extension
     /// wants. True if it has gone on.
     pub(crate) fn forward_unanswered(&mut self, id: CallId) -> bool {
         let now = self.meta.now;
-        let Some(call) = self.calls.get(&id).filter(|call| may_forward(call)) else {
+        let Some(call) = self.calls.get(&id).filter(|call| call.may_forward()) else {
             return false;
         };
         let is_due = |leg: &LegRow| {
@@ -107,7 +102,7 @@ impl State {
             return;
         };
         let key = (call.tenant.clone(), extension.clone());
-        let forwards = may_forward(call) && !is_forwarded_by(call, extension);
+        let forwards = call.may_forward() && !is_forwarded_by(call, extension);
         let via = leg.forwarded.as_ref();
         if !(forwards && self.try_forward(id, &key, ForwardWhen::Busy, via)) {
             self.callee_legs_failed(id);
@@ -124,7 +119,7 @@ impl State {
         if leg.want != DesiredLegState::Alert {
             return false;
         }
-        let Some(call) = self.calls.get(&id).filter(|call| may_forward(call)) else {
+        let Some(call) = self.calls.get(&id).filter(|call| call.may_forward()) else {
             return false;
         };
         // The phones of an extension are rung in one commit.
@@ -172,17 +167,44 @@ impl State {
     }
 
     /// Nobody has answered a group: its next member rings, or the call goes on. False unless a
-    /// group rings for the call.
+    /// group or Follow Me rings for the call.
     pub(crate) fn advance_ring_group(&mut self, id: CallId) -> bool {
         let group = self.calls.get(&id).and_then(CallRow::ring_group);
         let Some(group) = group.cloned() else {
-            return false;
+            return self.advance_follow_me(id).is_some();
         };
         self.cancel_ringing_legs(id);
         if let Some(ending) = self.ring_members(id, group) {
             self.end_or_recall(id, ending);
         }
         true
+    }
+
+    /// Follow Me has timed out, or no phone is left ringing: a remaining delay is skipped, or the call goes on.
+    fn advance_follow_me(&mut self, id: CallId) -> Option<()> {
+        let ringing = self.calls.get(&id)?.ringing()?;
+        let (ring, is_timeout) = (ringing.follow_me.clone()?, ringing.until <= self.meta.now);
+        if !is_timeout && self.ring_delayed_follow_me(id).is_some() {
+            return Some(());
+        }
+        let call = self.calls.get(&id)?;
+        let key = (call.tenant.clone(), ring.extension.clone());
+        let when = if is_timeout {
+            ForwardWhen::NoAnswer
+        } else {
+            ring.failure(call)
+        };
+        self.cancel_ringing_legs(id);
+        self.restart_ring_timeout(id);
+        if !self.try_forward(id, &key, when, ring.via.as_ref()) {
+            let ending = if when == ForwardWhen::Busy {
+                (Disposition::Busy, Cause::BUSY)
+            } else {
+                (Disposition::NoAnswer, Cause::NO_ANSWER)
+            };
+            self.end_or_recall(id, ending);
+        }
+        Some(())
     }
 
     /// No phone of the dialled party is left ringing. A party that was passed on comes back; any other caller
@@ -204,7 +226,7 @@ impl State {
         let far = || call.legs.iter().filter(is_far);
         // A leg that is to end will not take the call any more.
         let rung = |leg: &LegRow| leg.is_live() && !matches!(leg.want, DesiredLegState::End(_));
-        if far().any(rung) || self.advance_ring_group(id) {
+        if far().any(rung) || call.awaits_redial() || self.advance_ring_group(id) {
             return;
         }
         let Some(call) = self.calls.get(&id) else {

@@ -31,20 +31,32 @@ impl Cause {
     };
 }
 
-impl CallRow {
-    /// Since when phones of an extension ring for this call; `None` if they do not.
-    fn rings_at(&self, extension: &Extension) -> Option<TimeMs> {
-        let is_own = |role: &LegRole| matches!(role, LegRole::Extension(own) if own == extension);
-        let rings = |leg: &&LegRow| {
-            leg.is_live() && leg.want == DesiredLegState::Alert && is_own(&leg.role)
-        };
-        let is_free = self.is_ringing() && self.emergency.is_none();
-        let rung = self.legs.iter().filter(rings).map(|leg| leg.started_at);
-        rung.min().filter(|_| is_free)
-    }
-}
-
 impl State {
+    /// Since when phones of an extension ring for this call; `None` if they do not, or if `by` cannot pick such a call up.
+    fn rings_at(
+        &self,
+        call: &CallRow,
+        station: &TenantKey<Extension>,
+        by: &Extension,
+    ) -> Option<TimeMs> {
+        let rings = |leg: &&LegRow| {
+            let is_free = match leg.role {
+                LegRole::Extension(_) => call.is_ringing() && call.emergency.is_none(),
+                LegRole::Agent(_) => self.may_pick_up_queued(call, by),
+                LegRole::Caller | LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
+            };
+            is_free
+                && leg.is_live()
+                && leg.want == DesiredLegState::Alert
+                && self.is_leg_at(call, leg, station)
+        };
+        call.legs
+            .iter()
+            .filter(rings)
+            .map(|leg| leg.started_at)
+            .min()
+    }
+
     /// True when an extension may pick up the calls of another one.
     fn may_pick_up(&self, by: &TenantKey<Extension>, of: &Extension) -> bool {
         let site = self.site(&by.0);
@@ -69,14 +81,18 @@ impl State {
             Some(of) => of == extension,
             None => in_group(extension),
         };
-        let stations = self.occupied.iter().filter(|((tenant, extension), _)| {
-            *tenant == by.0 && is_meant(extension) && self.may_pick_up(by, extension)
-        });
-        let rung = stations.flat_map(|((_, extension), calls)| {
-            let calls = calls.iter().filter_map(|id| self.calls.get(id));
+        let stations =
+            self.occupied
+                .keys()
+                .chain(self.stations.keys())
+                .filter(|(tenant, extension)| {
+                    *tenant == by.0 && is_meant(extension) && self.may_pick_up(by, extension)
+                });
+        let rung = stations.flat_map(|station| {
+            let calls = self.calls_at(station);
             let others =
                 calls.filter(|call| self.served_party(call).extension.as_ref() != Some(&by.1));
-            others.filter_map(move |call| Some((call.rings_at(extension)?, call.id)))
+            others.filter_map(move |call| Some((self.rings_at(call, station, &by.1)?, call.id)))
         });
         let first = rung.min().filter(|(since, _)| self.has_rung_enough(*since));
         first.map(|(_, call)| call)
@@ -149,12 +165,17 @@ impl State {
             .filter(|leg| leg.is_live())
             .ok_or(gone)?;
         let by = own.from.extension.clone();
-        if let LegRole::Extension(rung) = &leg.role
+        let is_called = matches!(leg.role, LegRole::Extension(_))
+            || matches!(leg.role, LegRole::Agent(_)) && self.has_level(3);
+        if is_called
+            && let Some(rung) = &self.party_at(call, leg).extension
             && leg.want == DesiredLegState::Alert
         {
             let by = (own.tenant.clone(), by.ok_or(Cause::FORBIDDEN)?);
             let is_own = self.served_party(call).extension.as_ref() == Some(&by.1);
-            let since = call.rings_at(rung).ok_or(Cause::FORBIDDEN)?;
+            let since = self
+                .rings_at(call, &(by.0.clone(), rung.clone()), &by.1)
+                .ok_or(Cause::FORBIDDEN)?;
             if is_own || !self.may_pick_up(&by, rung) {
                 return Err(Cause::FORBIDDEN);
             }
@@ -163,7 +184,7 @@ impl State {
         }
         let trunk = own.caller().and_then(|caller| Self::trunk_of(own, caller));
         let is_own = by.is_some() && by == self.party_at(call, leg).extension
-            || trunk.is_some() && trunk == Self::trunk_of(call, leg);
+            || trunk.is_some() && leg.external.is_none() && trunk == Self::trunk_of(call, leg);
         let talks = call.connected_legs().any(|one| one.id == leg.id);
         let is_free = call.whisper_leg().is_none() && call.emergency.is_none();
         let may = is_own && talks && is_free && leg.answered_at.is_some();

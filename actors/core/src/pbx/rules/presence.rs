@@ -73,7 +73,10 @@ impl State {
     }
 
     /// Calls that have or had a leg to the phones of an extension, the oldest first.
-    fn calls_at(&self, extension: &TenantKey<Extension>) -> impl Iterator<Item = &CallRow> {
+    pub(crate) fn calls_at(
+        &self,
+        extension: &TenantKey<Extension>,
+    ) -> impl Iterator<Item = &CallRow> {
         let own = self.occupied.get(extension).into_iter().flatten().copied();
         let agents = self.stations.get(extension).into_iter().flatten();
         let served = agents.filter_map(|agent| {
@@ -87,7 +90,12 @@ impl State {
         calls.into_iter().filter_map(|call| self.calls.get(&call))
     }
 
-    fn is_leg_at(&self, call: &CallRow, leg: &LegRow, extension: &TenantKey<Extension>) -> bool {
+    pub(crate) fn is_leg_at(
+        &self,
+        call: &CallRow,
+        leg: &LegRow,
+        extension: &TenantKey<Extension>,
+    ) -> bool {
         match &leg.role {
             LegRole::Agent(agent) => {
                 let there = self.stations.get(extension);
@@ -103,4 +111,5 @@ fn rings(leg: &LegRow) -> bool {
     leg.target.is_some()
         && leg.seen == ObservedLegState::Fresh
         && leg.want == DesiredLegState::Alert
+        || leg.is_confirming()
 }

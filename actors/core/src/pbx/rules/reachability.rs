@@ -142,8 +142,17 @@ impl State {
         }
     }
 
+    pub(crate) fn has_outside_phone(&self, key: &TenantKey<AgentId>) -> bool {
+        let spec = self.site(&key.0).and_then(|site| site.agents.get(&key.1));
+        spec.is_some_and(|spec| spec.outside.number.is_some())
+    }
+
     /// The best of an agent's phones that the site checks.
     fn checked_phone(&self, key: &TenantKey<AgentId>) -> Option<TenantKey<PhoneName>> {
+        // No probe reaches an outside number, which would otherwise be redialled at once.
+        if self.has_outside_phone(key) {
+            return None;
+        }
         let (row, site) = self.agents.get(key).zip(self.site(&key.0))?;
         let mut own = self.phones_of(row).into_iter();
         own.find(|phone| is_checked(site, &phone.1))
@@ -210,6 +219,7 @@ impl State {
             Some(key) if is_reachable(&key) && !self.is_station_unreachable(&key) => {
                 PhoneState::Free
             }
+            _ if spec.is_some_and(|spec| spec.outside.number.is_some()) => PhoneState::Free,
             _ if fixed && !self.is_phone_unreachable(&own) => PhoneState::Free,
             _ => PhoneState::Unreachable,
         }

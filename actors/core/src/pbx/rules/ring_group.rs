@@ -37,7 +37,7 @@ impl State {
             let is_there = |member: &Extension| {
                 self.is_member_available(&(tenant.clone(), member.clone()), None)
             };
-            spec.otherwise.is_none() && !members.any(is_there)
+            spec.otherwise.is_none() && spec.outside.is_empty() && !members.any(is_there)
         })
     }
 

@@ -3,7 +3,8 @@
 
 use crate::acd::agent::AgentRow;
 use crate::call::{CallRow, LegRole, LegRow};
-use crate::ids::{AgentId, CallId, Extension};
+use crate::ids::{AgentId, CallId, Extension, TenantId};
+use crate::ivr::speech::Language;
 use crate::security::user::UserRow;
 use crate::state::command::Rejection;
 use crate::state::{State, TenantKey, Wake};
@@ -107,6 +108,21 @@ impl State {
     /// A dialled number as the dial plan sees it, which does not know agent numbers.
     pub fn without_agent_number<'d>(&self, dialled: &'d str) -> &'d str {
         self.hot_desk_user(dialled).map_or(dialled, |_| SIGN_IN)
+    }
+
+    /// The prompt language of an agent's first queue, or else of the site.
+    pub(crate) fn agent_language(
+        &self,
+        tenant: &TenantId,
+        agent: Option<&TenantKey<AgentId>>,
+    ) -> Language {
+        let Some(site) = self.site(tenant) else {
+            return Language::default();
+        };
+        let spec = agent.and_then(|(_, agent)| site.agents.get(agent));
+        let own = spec.and_then(|spec| spec.queues.iter().find_map(|name| site.queues.get(name)));
+        let queue = own.or_else(|| site.queues.values().next());
+        queue.map_or_else(Language::default, |queue| queue.treatment.language)
     }
 
     /// The agent at an extension, for feature codes.

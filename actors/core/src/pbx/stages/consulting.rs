@@ -131,7 +131,9 @@ impl State {
         let party = call.leg(leg).map(|leg| self.party_at(call, leg));
         let extension = party.and_then(|party| party.extension);
         let is_device = |own| self.is_fixed_device(&(call.tenant.clone(), own));
-        self.can_transfer(call, leg) && !extension.is_some_and(is_device)
+        // An outside phone has proved no identity, and must not get dial tone.
+        let is_external = call.leg(leg).is_some_and(|leg| leg.external.is_some());
+        !is_external && self.can_transfer(call, leg) && !extension.is_some_and(is_device)
     }
 
     /// The meaning of the keys that the phone of a leg presses now; `None` if they are for the other

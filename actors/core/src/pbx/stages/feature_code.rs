@@ -11,6 +11,7 @@ use crate::ivr::feature_code_result::{FeatureCodeReport, ReportPhrase};
 use crate::ivr::speech::Language;
 use crate::limits;
 use crate::pbx::dial_plan::FeatureCode;
+use crate::pbx::follow_me::FollowMeChange;
 use crate::pbx::forwarding::{ForwardChange, ForwardRequest};
 use crate::site::Site;
 use crate::state::command::Rejection;
@@ -111,6 +112,7 @@ impl State {
             FeatureCode::Forward(..)
             | FeatureCode::ForwardNone
             | FeatureCode::DoNotDisturb(_)
+            | FeatureCode::FollowMe { .. }
             | FeatureCode::Intercom(_)
             | FeatureCode::Page(_)
             | FeatureCode::PickUp(_)
@@ -142,6 +144,14 @@ impl State {
                     ..ForwardRequest::default()
                 };
                 self.set_forwards(station, wish)
+            }
+            FeatureCode::FollowMe { on, number } => {
+                let change = FollowMeChange {
+                    enabled: Some(*on),
+                    numbers: number.clone().map(|number| vec![number]),
+                    ..FollowMeChange::default()
+                };
+                self.set_follow_me(station, change)
             }
             FeatureCode::DoNotDisturb(on) => self.set_do_not_disturb(station, *on),
             // Carried out where the call arrives.
@@ -176,6 +186,13 @@ impl State {
             }
             FeatureCode::Forward(_, None) => vec![ReportPhrase::ForwardEnded],
             FeatureCode::ForwardNone => vec![ReportPhrase::ForwardsEnded],
+            FeatureCode::FollowMe { on, number } => {
+                let digits = number.clone().map(ReportPhrase::Digits);
+                [ReportPhrase::FollowMe(*on)]
+                    .into_iter()
+                    .chain(digits)
+                    .collect()
+            }
             FeatureCode::DoNotDisturb(true) => vec![ReportPhrase::Silent],
             FeatureCode::DoNotDisturb(false) => vec![ReportPhrase::Rings],
             FeatureCode::Intercom(_)
@@ -273,13 +290,7 @@ impl State {
         station: &TenantKey<Extension>,
         agent: Option<&TenantKey<AgentId>>,
     ) -> Language {
-        let Some(site) = self.site(&station.0) else {
-            return Language::default();
-        };
-        let spec = agent.and_then(|(_, agent)| site.agents.get(agent));
-        let own = spec.and_then(|spec| spec.queues.iter().find_map(|name| site.queues.get(name)));
-        let queue = own.or_else(|| site.queues.values().next());
-        queue.map_or_else(Language::default, |queue| queue.treatment.language)
+        self.agent_language(&station.0, agent)
     }
 
     /// The number of the party with whom the agent at a phone has talked last.

@@ -67,7 +67,7 @@ impl CallRow {
     pub(crate) fn prune_unanswered_legs(&mut self) {
         let mut is_first = true;
         self.legs.retain(|leg| {
-            let rang_in_vain = leg.seen == ObservedLegState::Ended && leg.answered_at.is_none();
+            let rang_in_vain = leg.seen == ObservedLegState::Ended && leg.connected_at().is_none();
             std::mem::take(&mut is_first) || !rang_in_vain
         });
     }

@@ -95,15 +95,25 @@ impl State {
             return false;
         };
         let call = self.calls.get(&other);
-        let call = call.filter(|call| call.is_ringing() || call.parked_slot().is_some());
+        let call = call.filter(|call| {
+            call.is_ringing()
+                || call.parked_slot().is_some()
+                || self.may_pick_up_queued(call, &extension)
+        });
         let Some(call) = call else {
             return false;
         };
+        let queued_for = call
+            .is_waiting()
+            .then(|| (call.tenant.clone(), extension.clone()));
         if self.recalled_from_slot(call).is_some() {
             self.set_transfer_progress(other, TransferProgress::Over(Cause::NORMAL));
         }
         let by = Value::from(extension.as_str());
         self.event("call.picked_up", other, [("by", by)]);
+        if let Some(station) = queued_for {
+            return self.pick_up_queued((id, caller), other, &station).is_some();
+        }
         let role = LegRole::Extension(extension);
         let Some(leg) = self.move_leg((id, caller), other, role) else {
             return false;

@@ -47,7 +47,8 @@ impl State {
             {
                 let numbers = ForwardWhen::ALL
                     .into_iter()
-                    .filter_map(|when| row.target_for(when));
+                    .filter_map(|when| row.target_for(when))
+                    .chain(row.follow_me.active_numbers().iter().map(String::as_str));
                 pending.extend(numbers.map(|to| (next.clone(), to)));
             }
         }

@@ -1,6 +1,6 @@
 //! Whether somebody on the way may hear a leg: the wish of the site, and what has become of it.
 
-use crate::call::{CallRow, Caller, Cause, LegRow};
+use crate::call::{CallRow, Caller, Cause, LegRole, LegRow};
 use crate::ids::{CallId, LegId};
 use crate::pbx::dial_plan::emergency_service;
 use crate::site::{EncryptionPolicy, Site};
@@ -37,11 +37,17 @@ impl State {
         let Some(site) = self.site(&call.tenant) else {
             return EncryptionPolicy::Off;
         };
-        media_security(
-            site,
-            &self.party_at(call, leg),
-            self.is_emergency_call(call),
-        )
+        let party = match leg.transport_role() {
+            LegRole::Trunk(trunk, _) => Caller {
+                trunk: Some(trunk.clone()),
+                ..Caller::default()
+            },
+            LegRole::Caller
+            | LegRole::Extension(_)
+            | LegRole::Agent(_)
+            | LegRole::Supervisor(_) => self.party_at(call, leg),
+        };
+        media_security(site, &party, self.is_emergency_call(call))
     }
 
     /// True for a call to the number of an emergency service. The house may answer it itself.

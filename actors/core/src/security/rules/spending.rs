@@ -38,6 +38,12 @@ pub(crate) struct BillableCall {
 }
 
 impl BillableCall {
+    /// Keeps an internal caller's limits from deciding whether an agent can be reached.
+    pub(crate) fn exempt_caller(&mut self) {
+        self.payers
+            .retain(|payer| !matches!(payer, Payer::Extension(_)));
+    }
+
     fn new(site: &Site, call: CallId, number: &str, payers: Vec<Payer>) -> Self {
         let to = site.normalize_number(number);
         Self {
@@ -129,9 +135,9 @@ impl State {
             None => call.from.extension.clone(),
         };
         let has_failed = |leg: &&LegRow| {
-            let goes_there = matches!(&leg.role, LegRole::Trunk(_, to) if to == number);
+            let goes_there = matches!(leg.transport_role(), LegRole::Trunk(_, to) if to == number);
             let is_over = !leg.is_live() || matches!(leg.want, DesiredLegState::End(_));
-            goes_there && is_over && leg.answered_at.is_none()
+            goes_there && is_over && leg.connected_at().is_none()
         };
         let mut before = call.legs.iter().rev().filter(has_failed);
         let payers = payers(site, extension.as_ref(), call.client.as_ref());
@@ -499,13 +505,18 @@ impl State {
             leg.is_live() && leg.target.is_some() && !matches!(leg.want, DesiredLegState::End(_))
         });
         let outward = legs.filter_map(|(call, leg)| {
-            let LegRole::Trunk(trunk, number) = &leg.role else {
+            let LegRole::Trunk(trunk, number) = leg.transport_role() else {
                 return None;
             };
             let extension = Self::payer(call, leg).map(|(_, extension)| extension);
             let payers = payers(site, extension.as_ref(), call.client.as_ref());
             let outgoing = BillableCall::new(site, call.id, number, payers);
-            Some((leg.id, leg.answered_at.is_some(), outgoing, trunk.clone()))
+            Some((
+                leg.id,
+                leg.connected_at().is_some(),
+                outgoing,
+                trunk.clone(),
+            ))
         });
         let outward: Vec<_> = outward.collect();
         for (leg, is_up, outgoing, trunk) in outward {
@@ -551,14 +562,18 @@ impl State {
 
     /// The extension that pays for this leg over a trunk, if one does.
     pub(crate) fn payer(call: &CallRow, leg: &LegRow) -> Option<TenantKey<Extension>> {
-        let ours = matches!(leg.role, LegRole::Trunk(..)) && leg.is_live();
+        let ours = matches!(leg.transport_role(), LegRole::Trunk(..)) && leg.is_live();
         let forwarder = leg.forwarded.as_ref().map(|forwarded| &forwarded.by);
         let is_callback = call.callback.is_some() && forwarder.is_none();
         if !ours || call.emergency.is_some() || is_callback {
             return None;
         }
         // The caller has not dialled a party that came from another call.
-        let caller = call.from.extension.as_ref().filter(|_| leg.epochs == 0);
+        let caller = call
+            .from
+            .extension
+            .as_ref()
+            .filter(|_| leg.epochs == 0 && !matches!(leg.role, LegRole::Agent(_)));
         let payer = forwarder.or(caller)?;
         Some((call.tenant.clone(), payer.clone()))
     }

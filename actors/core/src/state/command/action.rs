@@ -10,6 +10,7 @@ use crate::ids::{
 };
 use crate::ivr::text::SpokenText;
 use crate::number::E164;
+use crate::pbx::follow_me::FollowMeChange;
 use crate::pbx::forwarding::ForwardRequest;
 use crate::time::TimeMs;
 
@@ -323,6 +324,13 @@ pub enum Action {
         agent: AgentId,
         /// The message.
         text: String,
+    },
+    /// Changes the Follow Me settings of an extension.
+    FollowMe {
+        /// The extension.
+        extension: Extension,
+        /// The change.
+        change: FollowMeChange,
     },
 }
 

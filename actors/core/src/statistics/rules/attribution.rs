@@ -15,8 +15,7 @@ impl CallRow {
     /// True if the caller dialled a number beyond a trunk. Forwarded and emergency calls do not count.
     pub(crate) fn was_dialled_out(&self) -> bool {
         let is_dialled = |leg: &LegRow| {
-            let is_outside = matches!(leg.role, LegRole::Trunk(..));
-            is_outside && leg.target.is_some() && leg.forwarded.is_none()
+            leg.is_outside_party() && leg.target.is_some() && leg.forwarded.is_none()
         };
         self.emergency.is_none() && self.legs.iter().any(is_dialled)
     }

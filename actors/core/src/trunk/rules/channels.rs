@@ -9,11 +9,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
+use crate::call::external::ExternalLeg;
 use crate::call::{
     CallRow, Cause, DesiredLegState, Disposition, ForwardInfo, LegRole, LegRow, LegTarget,
 };
 use crate::cluster::orphaned_leg::OrphanedLegRow;
-use crate::ids::{CallId, LegId, TrunkName};
+use crate::ids::{AgentId, CallId, LegId, TrunkName};
 use crate::limits;
 use crate::number::E164;
 use crate::operations::event::Value;
@@ -44,6 +45,35 @@ pub(crate) enum DialOutError {
     Limited(Limit),
 }
 
+/// An attempt to reach the outside number of Follow Me, a ring group member or an agent.
+pub(crate) struct ExternalDial {
+    pub(crate) leg: ExternalLeg,
+    pub(crate) agent: Option<AgentId>,
+}
+
+impl ExternalDial {
+    /// Another attempt for an external leg, which skips the destinations tried since `first`.
+    pub(crate) fn repeating(row: &LegRow, first: Option<LegId>) -> Option<Self> {
+        let leg = ExternalLeg {
+            first,
+            ..row.external.as_deref()?.clone()
+        };
+        let agent = if let LegRole::Agent(agent) = &row.role {
+            Some(agent.clone())
+        } else {
+            None
+        };
+        Some(Self { leg, agent })
+    }
+
+    fn mark(mut self, row: &mut LegRow) {
+        self.leg.trunk_role = self
+            .agent
+            .map(|agent| std::mem::replace(&mut row.role, LegRole::Agent(agent)));
+        row.external = Some(Box::new(self.leg));
+    }
+}
+
 impl CallRow {
     /// The addresses of a leg's host that have not taken the call since this host had its last turn.
     pub fn addresses_tried(&self, leg: LegId) -> Vec<SocketAddr> {
@@ -57,18 +87,20 @@ impl CallRow {
     }
 
     /// The destinations of trunks that have not taken the call since it rings; `None` if it may try no
-    /// further one.
-    fn ways_tried(&self) -> Option<BTreeSet<(TrunkName, String)>> {
+    /// further one. Each external number has its own attempts.
+    fn ways_tried(&self, external: Option<&ExternalDial>) -> Option<BTreeSet<(TrunkName, String)>> {
         let since = self.ringing_since();
-        let is_attempt =
-            |leg: &&LegRow| leg.started_at >= since && matches!(leg.role, LegRole::Trunk(..));
+        let is_attempt = |leg: &&LegRow| match external {
+            Some(dial) => leg.external.is_some() && leg.first_attempt() == dial.leg.first,
+            None => leg.started_at >= since && leg.is_outside_party(),
+        };
         let attempts = || self.legs.iter().filter(is_attempt);
         if attempts().count() >= limits::TRUNK_ATTEMPTS {
             return None;
         }
         // A host with further addresses is called again, at the next of them.
         let tried = attempts().filter(|leg| leg.other_than.is_none());
-        let tried = tried.filter_map(|leg| match (&leg.role, &leg.target) {
+        let tried = tried.filter_map(|leg| match (leg.transport_role(), &leg.target) {
             (LegRole::Trunk(name, _), Some(to)) => Some((name.clone(), to.uri.clone())),
             _ => None,
         });
@@ -92,7 +124,7 @@ impl State {
     /// How long the far end of this leg over a trunk may send nothing at all. `None` for other
     /// legs.
     pub fn trunk_timeout(&self, call: &CallRow, leg: &LegRow) -> Option<TrunkTimeout> {
-        let LegRole::Trunk(name, _) = &leg.role else {
+        let LegRole::Trunk(name, _) = leg.transport_role() else {
             return None;
         };
         let spec = self.site(&call.tenant)?.trunks.get(name)?;
@@ -116,7 +148,7 @@ impl State {
 
     /// The trunk whose channel this leg holds while it lives.
     pub fn trunk_of(call: &CallRow, leg: &LegRow) -> Option<TenantKey<TrunkName>> {
-        let name = match &leg.role {
+        let name = match leg.transport_role() {
             LegRole::Caller => call.from.trunk.clone()?,
             LegRole::Trunk(name, _) => name.clone(),
             LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => return None,
@@ -268,15 +300,34 @@ impl State {
         id: CallId,
         forwarded: Option<ForwardInfo>,
     ) -> Result<(), DialOutError> {
+        self.dial_trunks(id, forwarded, None)
+    }
+
+    /// Replaces a failed or silent trunk leg with the next attempt. False if there is none.
+    pub(crate) fn dial_next_trunk(&mut self, id: CallId, leg: &LegRow) -> bool {
+        let external = ExternalDial::repeating(leg, leg.first_attempt());
+        self.dial_trunks(id, leg.forwarded.clone(), external)
+            .is_ok()
+    }
+
+    /// As [`State::dial_out`], also for an external leg. That is never an automatic call, even within a callback, so
+    /// breakers and pacing do not hold it.
+    pub(crate) fn dial_trunks(
+        &mut self,
+        id: CallId,
+        forwarded: Option<ForwardInfo>,
+        external: Option<ExternalDial>,
+    ) -> Result<(), DialOutError> {
         let Some(call) = self.calls.get(&id) else {
             return Err(DialOutError::Tried);
         };
         let Some(site) = self.site(&call.tenant).cloned() else {
             return Err(DialOutError::Tried);
         };
-        let to = match &forwarded {
-            Some(forwarded) => forwarded.to.clone(),
-            None => self.dialled_number(&site, call),
+        let to = match (&external, &forwarded) {
+            (Some(dial), _) => dial.leg.to.clone(),
+            (None, Some(forwarded)) => forwarded.to.clone(),
+            (None, None) => self.dialled_number(&site, call),
         };
         let Some((rule, number)) = outbound_route(&site, &to) else {
             return Err(DialOutError::Tried);
@@ -284,8 +335,13 @@ impl State {
         let tenant = call.tenant.clone();
         let trunks = usable_trunks(&site, rule, call, &to);
         let is_emergency = call.emergency.is_some();
-        let tried = call.ways_tried().ok_or(DialOutError::Tried)?;
-        let outgoing = self.billable_call(&site, call, (number.as_str(), forwarded.as_ref()));
+        let tried = call
+            .ways_tried(external.as_ref())
+            .ok_or(DialOutError::Tried)?;
+        let mut outgoing = self.billable_call(&site, call, (number.as_str(), forwarded.as_ref()));
+        if forwarded.is_none() && external.as_ref().is_some_and(|dial| dial.agent.is_some()) {
+            outgoing.exempt_caller();
+        }
         self.enforce_spending_limits(&outgoing)
             .map_err(DialOutError::Limited)?;
         let mut limited = BTreeMap::new();
@@ -319,13 +375,13 @@ impl State {
                 limited.insert(name.clone(), limit);
                 continue;
             }
-            if self.is_barred_by_breaker(id, &trunk) {
+            if external.is_none() && self.is_barred_by_breaker(id, &trunk) {
                 is_barred = true;
                 continue;
             }
             if let Some(slot) = self
                 .next_dial_slot(id, &trunk)
-                .filter(|_| forwarded.is_none())
+                .filter(|_| forwarded.is_none() && external.is_none())
             {
                 slots.insert((slot, trunk));
                 continue;
@@ -334,6 +390,11 @@ impl State {
             let leg = self.add_leg(id, LegRole::Trunk(name.clone(), number), target);
             if let Some(forwarded) = forwarded {
                 self.mark_forwarded(id, leg, forwarded);
+            }
+            if let Some(dial) = external
+                && let Some(row) = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg))
+            {
+                dial.mark(row);
             }
             self.seize_channel(&site, &trunk, leg);
             self.record_trunk_dial(id, &trunk, leg);
@@ -347,7 +408,7 @@ impl State {
             return Ok(());
         }
         let is_unavailable = is_barred || !slots.is_empty() || !full.is_empty();
-        if is_unavailable {
+        if is_unavailable && external.is_none() {
             self.refund_undialled(id);
         }
         for trunk in &full {
@@ -376,7 +437,7 @@ impl State {
         other_than: Option<SocketAddr>,
     ) {
         let leg = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg));
-        if let Some(leg) = leg.filter(|leg| matches!(leg.role, LegRole::Trunk(..))) {
+        if let Some(leg) = leg.filter(|leg| matches!(leg.transport_role(), LegRole::Trunk(..))) {
             leg.other_than = other_than.or(leg.other_than);
         }
     }
@@ -409,7 +470,7 @@ impl State {
             address,
             epoch,
             trunk: Self::trunk_of(call, leg).map(|(_, name)| name),
-            from: self.presented_caller_id(call, &leg.role),
+            from: self.presented_caller_id(call, leg.transport_role()),
             target: leg.target.clone(),
             checkpoint: leg.checkpoint.clone(),
             cause: match leg.want {
@@ -478,7 +539,7 @@ impl State {
         let LegRole::Trunk(name, number) = &own.role else {
             return None;
         };
-        let tried = call.ways_tried()?;
+        let tried = call.ways_tried(None)?;
         let mut destinations = self
             .site(&call.tenant)?
             .trunks
@@ -509,7 +570,7 @@ impl State {
         let Some(leg) = call.leg(leg) else {
             return;
         };
-        let (LegRole::Trunk(name, _), Some(target)) = (&leg.role, &leg.target) else {
+        let (LegRole::Trunk(name, _), Some(target)) = (leg.transport_role(), &leg.target) else {
             return;
         };
         if cause.is_some() && leg.other_than.is_some() {
@@ -517,7 +578,7 @@ impl State {
             return;
         }
         // An end after our own CANCEL, or after the answer, says nothing about the destination.
-        let asked = leg.want == DesiredLegState::Alert && leg.answered_at.is_none();
+        let asked = leg.want == DesiredLegState::Alert && leg.connected_at().is_none();
         let trunk = (call.tenant.clone(), name.clone());
         let destination = self.destination_of(&trunk, &target.uri);
         if asked && cause.is_some_and(|cause| is_carrier_rejection(cause.status)) {

@@ -185,6 +185,7 @@ fn wrong_password_of_a_phone_that_is_missing_is_told() {
         forwards: BTreeMap::new(),
         no_answer_ms: None,
         do_not_disturb: false,
+        follow_me: None,
         refused: Some("wrong password 12 s ago from 192.0.2.30".to_owned()),
     };
     let check = phones_log_in(&[extension(0)], &[]);

@@ -9,6 +9,13 @@ use strowger_service::reader::Reader;
 
 /// The same command, with its numbers as the site writes them. Takes some time with a large site.
 pub async fn normalise_action(reader: &Reader, mut action: Action) -> Action {
+    if let Action::ExtensionFollowMe {
+        numbers: Some(numbers),
+        ..
+    } = &mut action
+    {
+        *numbers = normalise_numbers(reader, std::mem::take(numbers)).await;
+    }
     let Action::ExtensionForward {
         always,
         busy,

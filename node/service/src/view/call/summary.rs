@@ -137,7 +137,9 @@ fn not_forwarded(forwards: &[ForwardInfo]) -> String {
     let told = forwards.map(|ForwardInfo { by, to, why, .. }| {
         let sender = match why {
             ForwardReason::Phone => format!("phone {by}"),
-            ForwardReason::Set(_) | ForwardReason::Transfer => by.to_string(),
+            ForwardReason::Set(_) | ForwardReason::FollowMe | ForwardReason::Transfer => {
+                by.to_string()
+            }
         };
         format!("call forwarding from {sender} to {to} failed; ")
     });

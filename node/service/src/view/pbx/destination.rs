@@ -126,7 +126,13 @@ fn rings(state: &State, site: &Site, group: &GroupName) -> Option<String> {
         let key = (site.tenant.clone(), (*member).clone());
         state.is_member_available(&key, None)
     });
-    let there = range::collapse(there.map(|member| member.as_str())).join(", ");
+    let mut there = range::collapse(there.map(|member| member.as_str()));
+    there.extend(
+        spec.outside
+            .iter()
+            .map(|(_, number)| format!("outside:{number}")),
+    );
+    let there = there.join(", ");
     let then = spec.otherwise.as_ref();
     let then = then.map_or("the call ends".to_owned(), |to| goes_on(state, site, to));
     if there.is_empty() {

@@ -10,10 +10,21 @@ pub use self::hours::{hours, hours_day};
 use std::collections::BTreeMap;
 
 use strowger_api as api;
+use strowger_core::pbx::follow_me::FollowMe;
 use strowger_core::pbx::forwarding::ForwardWhen;
 use strowger_core::state::State;
 
 use super::count;
+
+fn follow_me(settings: &FollowMe) -> Option<api::FollowMe> {
+    (*settings != FollowMe::default()).then(|| api::FollowMe {
+        enabled: settings.enabled,
+        numbers: settings.numbers.clone(),
+        delay_s: settings.delay_ms / 1_000,
+        ring_s: settings.ring_ms / 1_000,
+        confirm: settings.confirm,
+    })
+}
 
 /// Registered contacts.
 pub fn registrations_count(state: &State) -> u64 {
@@ -54,6 +65,7 @@ pub fn extensions(state: &State) -> Vec<api::ExtensionInfo> {
             let unanswered = forwarding.filter(|row| row.no_answer.is_some());
             api::ExtensionInfo {
                 forwards: forwards.collect(),
+                follow_me: forwarding.and_then(|row| follow_me(&row.follow_me)),
                 no_answer_ms: unanswered.map(|row| row.no_answer_ms),
                 do_not_disturb: forwarding.is_some_and(|row| row.do_not_disturb),
                 // Events tell that, not the state.

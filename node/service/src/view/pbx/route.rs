@@ -88,6 +88,8 @@ impl RouteDryRun {
             None => route(site, is_open, from, state.without_agent_number(to)),
         };
         let destination = state.or_direct_voicemail(site, from, to, destination);
+        let destination = state.or_follow_me_code(site, from, to, destination);
+        let destination = state.or_echo_test(site, (from, to), destination);
         let outage = outages::treatment(state, site, (from, to), &destination, self.hours.at);
         let happens = outage
             .into_iter()
@@ -252,7 +254,10 @@ fn rule(state: &State, site: &Site, to: &str, destination: &Destination) -> Opti
             let row = state.forwarding.get(&key);
             let forward = row.and_then(|row| row.target_for(ForwardWhen::Always));
             let forward = forward.map(|to| format!(", which forwards all calls to {to}"));
-            let forward = forward.unwrap_or_default();
+            let follow_me = state
+                .follow_me_of(&key)
+                .map(|one| format!(", with Follow Me to {}", one.numbers.join(", ")));
+            let forward = forward.or(follow_me).unwrap_or_default();
             Some(format!("[[extension]] {extension}{forward}"))
         }
         Destination::Group(group) => Some(format!("[[ring_group]] {group}")),

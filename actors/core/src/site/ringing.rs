@@ -1,0 +1,23 @@
+//! How phones ring: distinctive ring, caller name prefixes and agents' outside numbers.
+
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
+
+/// What tells a phone which number or ring group a call is for.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Alerting {
+    /// The value of the Alert-Info header.
+    pub alert_info: Option<String>,
+    /// Text before the caller's name.
+    pub name_prefix: Option<String>,
+}
+
+/// An agent's phone beyond a trunk.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
+pub struct OutsidePhone {
+    /// Its number, with the route's prefix; `None` if the agent has none.
+    pub number: Option<String>,
+    /// It needs answer confirmation.
+    #[default(true)]
+    pub confirm: bool,
+}

@@ -1,0 +1,93 @@
+//! The keys for distinctive ring, caller name prefixes and outside phones.
+
+use strowger_core::site::{AgentSpec, NumberSpec, RingGroupSpec};
+use strowger_platform::fault::OperatorError;
+use strowger_platform::toml_reader::Located;
+
+use super::keys::SiteKey;
+use super::read::invalid_value;
+use super::words;
+
+/// Keeps an INVITE within one UDP datagram.
+const ALERT_INFO_BYTES: usize = 128;
+/// Leaves room for the name on a phone's display.
+const NAME_PREFIX_CHARS: usize = 24;
+
+macro_rules! alerting_keys {
+    ($spec:ty, $alert_info:ident, $name_prefix:ident) => {
+        pub(super) const $alert_info: SiteKey<$spec> = SiteKey::<$spec>::text(
+            "alert_info",
+            "\"<http://127.0.0.1/Bellcore-dr2>\"",
+            "[distinctive ring](../operators/call-features.md#distinctive-ring): the Alert-Info header sent to phones",
+            |_, spec, text| {
+                spec.alerting.alert_info = Some(parse_alert_info(text)?);
+                Ok(())
+            },
+        )
+        .since(3)
+        .display_with(|spec| words::optional(spec.alerting.alert_info.as_ref()));
+
+        pub(super) const $name_prefix: SiteKey<$spec> = SiteKey::<$spec>::text(
+            "name_prefix",
+            "\"Sales: \"",
+            "text shown before the caller's name while phones ring",
+            |_, spec, text| {
+                spec.alerting.name_prefix = Some(parse_name_prefix(text)?);
+                Ok(())
+            },
+        )
+        .since(3)
+        .display_with(|spec| words::optional(spec.alerting.name_prefix.as_ref()));
+    };
+}
+
+alerting_keys!(NumberSpec, NUMBER_ALERT_INFO, NUMBER_NAME_PREFIX);
+alerting_keys!(RingGroupSpec, GROUP_ALERT_INFO, GROUP_NAME_PREFIX);
+
+pub(super) const GROUP_CONFIRM: SiteKey<RingGroupSpec> = SiteKey::<RingGroupSpec>::flag(
+    "confirm",
+    "true",
+    "outside members must press 1 to accept, so that their voicemail cannot take the call",
+    |group| &mut group.confirm,
+)
+.since(3);
+
+pub(super) const AGENT_OUTSIDE: SiteKey<AgentSpec> = SiteKey::<AgentSpec>::text(
+    "outside",
+    "\"901715550123\"",
+    "[outside number](../operators/follow-me.md#agents), rung together with any other phones",
+    |reading, agent, text| {
+        agent.outside.number = Some(reading.outside_number(&text)?);
+        Ok(())
+    },
+)
+.since(3)
+.display_with(|agent| words::optional(agent.outside.number.as_ref()));
+
+pub(super) const AGENT_CONFIRM: SiteKey<AgentSpec> = SiteKey::<AgentSpec>::flag(
+    "confirm",
+    "true",
+    "the agent must press 1 to accept a call on the outside number",
+    |agent| &mut agent.outside.confirm,
+)
+.since(3)
+.requires("outside");
+
+fn parse_alert_info(text: Located<String>) -> Result<String, OperatorError> {
+    let is_printable = text.value.bytes().all(|byte| (b' '..=b'~').contains(&byte));
+    if is_printable && !text.value.trim().is_empty() && text.value.len() <= ALERT_INFO_BYTES {
+        return Ok(text.value);
+    }
+    let next = format!("use 1 to {ALERT_INFO_BYTES} printable ASCII characters");
+    Err(invalid_value(&text, "a valid Alert-Info value", &next))
+}
+
+fn parse_name_prefix(text: Located<String>) -> Result<String, OperatorError> {
+    if (1..=NAME_PREFIX_CHARS).contains(&text.value.chars().count())
+        && !text.value.contains(char::is_control)
+    {
+        return Ok(text.value);
+    }
+    let next = format!("use 1 to {NAME_PREFIX_CHARS} characters on one line");
+    Err(invalid_value(&text, "a valid name prefix", &next))
+}
