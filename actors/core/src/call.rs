@@ -529,6 +529,12 @@ pub struct CallRow {
     /// Prompts that they have heard there: each has a number of its own in the call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub prompts: u32,
+    /// The path to the menu that the caller returns to if the chosen target fails.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub return_path: Vec<crate::site::Script>,
+    /// When the caller last returned there.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub returned_at: TimeMs,
     /// The caller's answers after the talk with an agent.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub survey: Option<Survey>,

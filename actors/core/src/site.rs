@@ -3,6 +3,7 @@
 //! without further checks.
 
 mod account;
+mod attendant;
 mod callback;
 mod campaign;
 mod campaign_content;
@@ -50,6 +51,7 @@ use smart_default::SmartDefault;
 use strowger_types::named_enum;
 
 pub use self::account::AccountSpec;
+pub use self::attendant::{AttendantSpec, DirectoryStep, NamePart, VariableTarget};
 pub use self::callback::{Callback, CallbackOrder};
 pub use self::campaign::{CampaignSpec, DiallingMode, Retry};
 pub use self::campaign_content::{ContentSpec, Creative, VariantSpec};
@@ -181,6 +183,12 @@ pub struct ExtensionSpec {
     /// It takes one call at a time: a second one finds it busy instead of ringing.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub one_call: bool,
+    /// IVR callers cannot select it by direct dial, by name or through a variable target.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub no_direct_dial: bool,
+    /// The spelling for dial-by-name, if that is not `name`.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub directory_name: Option<String>,
     /// The pickup group: its members answer each other's calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pickup: Option<String>,
@@ -652,6 +660,9 @@ pub struct Site {
     /// Maximum call duration, ms; 0 = unlimited.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub max_call_ms: u64,
+    /// Where a failed blind transfer goes first.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub failed_transfer: crate::pbx::transfer::FailedTransfer,
     /// The address of a router in front of all service addresses.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub public: Option<NatSpec>,

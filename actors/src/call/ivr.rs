@@ -298,6 +298,7 @@ impl CallState {
             let count = self.prompted.count;
             let pause = match self.expects() {
                 Some(ExpectedInput::Secret(_)) => limits::SECRET_PAUSE,
+                Some(ExpectedInput::DirectDial(dial)) => Duration::from_millis(dial.timeout_ms),
                 _ => limits::DIALLING_PAUSE,
             };
             myself.send_after(pause, move || CallMessage::Unanswered(count));
@@ -314,12 +315,20 @@ impl CallState {
         };
         let commits = is_guided && self.prompted.commits;
         let asked = self.prompted.asked.filter(|_| commits);
-        if let Some((asked, ExpectedInput::Digits(most))) = asked.zip(self.expects()) {
+        let digits = match self.expects() {
+            Some(ExpectedInput::Digits(most)) => Some(self.prompted.keys.digits(most)),
+            // Anything but the start of an extension may be type-ahead for a PIN.
+            Some(ExpectedInput::DirectDial(dial)) => {
+                Some(self.prompted.keys.dialled(&dial)).filter(|digits| dial.is_prefix(digits))
+            }
+            _ => None,
+        };
+        if let Some((asked, digits)) = asked.zip(digits) {
             self.prompted.committed += 1;
             self.outbox.push(Observation::DigitsTyped {
                 leg: asked.leg,
                 prompt: asked.prompt,
-                digits: self.prompted.keys.digits(most),
+                digits,
             });
         }
     }

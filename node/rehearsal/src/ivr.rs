@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use strowger_core::ids::QueueName;
 use strowger_core::ivr::flow::bot::{BotReport, BotStatus};
+use strowger_core::ivr::flow::direct_dial::DirectDial;
 use strowger_core::ivr::flow::{ExpectedInput, MenuAnswer, ScriptRun};
 use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::site::{DigitRule, FlowStep, IvrTarget, Script, Site, Target};
@@ -156,6 +157,21 @@ impl Navigator {
                 FlowStep::LookUp(step) => {
                     ways.push((TIMEOUT, step.not_found_target(), Choice::Unknown(index)))
                 }
+                FlowStep::Directory(step) => {
+                    ways.push((TIMEOUT, &step.otherwise, Choice::Timeout(index)))
+                }
+                FlowStep::GoVariable(step) => {
+                    ways.extend(
+                        step.candidates
+                            .iter()
+                            .filter_map(|way| Some((0, way, selecting(&step.template, way)?))),
+                    );
+                    ways.extend(
+                        step.otherwise
+                            .iter()
+                            .map(|way| (TIMEOUT, way, Choice::Unconditional)),
+                    );
+                }
                 FlowStep::Bot(step) => {
                     ways.extend(
                         step.handover
@@ -190,6 +206,7 @@ impl Navigator {
 /// Takes the next answer from the file's digits; `None` if they are used up, or the prompt takes none.
 pub fn take_dtmf(dtmf: &mut &str, expects: &ExpectedInput) -> Option<MenuAnswer> {
     let most = match expects {
+        ExpectedInput::DirectDial(dial) => return take_direct_dial(dtmf, dial),
         ExpectedInput::Key => 1,
         ExpectedInput::Digits(most) => *most,
         _ => return None,
@@ -212,6 +229,36 @@ pub fn take_dtmf(dtmf: &mut &str, expects: &ExpectedInput) -> Option<MenuAnswer>
     } else {
         MenuAnswer::Digits(digits.to_owned())
     })
+}
+
+/// Takes a whole extension, or else one option.
+fn take_direct_dial(dtmf: &mut &str, dial: &DirectDial) -> Option<MenuAnswer> {
+    let rest = (*dtmf).trim_start_matches([' ', ',']);
+    let (number, after) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
+    if dial.is_extension(number) {
+        *dtmf = after.strip_prefix('#').unwrap_or(after);
+        return Some(dial.interpret(number).0);
+    }
+    let (option, after) = rest.split_at_checked(1)?;
+    let (answer, type_ahead) = dial.interpret(option);
+    *dtmf = if type_ahead.is_empty() { after } else { rest };
+    Some(answer)
+}
+
+/// The value of the template's only variable that selects `way`.
+fn selecting<'s>(template: &'s str, way: &'s IvrTarget) -> Option<Choice<'s>> {
+    let name = match way {
+        IvrTarget::To(Target::Queue(name)) => name.as_str(),
+        IvrTarget::To(Target::Script(Script::Menu(name))) => name.as_str(),
+        IvrTarget::To(Target::Script(Script::Flow(name))) => name.as_str(),
+        _ => return None,
+    };
+    let (prefix, rest) = template.split_once(':')?.1.split_once('{')?;
+    let (variable, suffix) = rest.split_once('}')?;
+    Some(Choice::Value(
+        variable,
+        name.strip_prefix(prefix)?.strip_suffix(suffix)?,
+    ))
 }
 
 fn steps<'s>(site: &'s Site, script: &Script) -> &'s [FlowStep] {

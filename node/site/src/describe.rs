@@ -10,9 +10,10 @@ use strowger_core::ids::{
 };
 use strowger_core::pbx::business_hours::HoursSpec;
 use strowger_core::site::{
-    AfterHoursAction, AgentSpec, CallerId, ClientSpec, DialFormat, DigitRule, EncryptionPolicy,
-    ExtensionSpec, FlowSpec, FlowStep, IvrTarget, MailboxOwner, MenuSpec, NumberSpec, QueueSpec,
-    ReportSpec, RingGroupSpec, RingOrder, Script, Site, Target, TrunkSpec, WebhookSpec,
+    AfterHoursAction, AgentSpec, AttendantSpec, CallerId, ClientSpec, DialFormat, DigitRule,
+    EncryptionPolicy, ExtensionSpec, FlowSpec, FlowStep, IvrTarget, MailboxOwner, MenuSpec,
+    NumberSpec, QueueSpec, ReportSpec, RingGroupSpec, RingOrder, Script, Site, Target, TrunkSpec,
+    WebhookSpec,
 };
 use strowger_dialplan::numbering;
 
@@ -279,7 +280,16 @@ fn menu((name, spec): (&MenuName, &MenuSpec)) -> String {
     let keys: Vec<String> = keys.collect();
     let (prompt, otherwise) = (&spec.prompt, leads(&spec.otherwise));
     let keys = keys.join(", ");
-    format!("{name}: plays {prompt}; {keys}; on no input {otherwise}")
+    let direct_dial = direct_dial(&spec.attendant);
+    format!("{name}: plays {prompt}; {keys}; on no input {otherwise}{direct_dial}")
+}
+
+fn direct_dial(spec: &AttendantSpec) -> &'static str {
+    if spec.direct_dial {
+        "; callers can dial extensions"
+    } else {
+        ""
+    }
 }
 
 fn flow((name, spec): (&FlowName, &FlowSpec)) -> String {
@@ -325,8 +335,24 @@ fn flow((name, spec): (&FlowName, &FlowSpec)) -> String {
             )
         }
         FlowStep::Go(go) => leads(go),
+        FlowStep::GoVariable(step) => match &step.otherwise {
+            Some(otherwise) => format!(
+                "routes to {} (if invalid {})",
+                step.template,
+                leads(otherwise)
+            ),
+            None => format!("routes to {}", step.template),
+        },
+        FlowStep::Directory(step) => format!(
+            "offers dial-by-name (without a match {})",
+            leads(&step.otherwise)
+        ),
     });
-    format!("{name}: {}", steps.collect::<Vec<_>>().join(", then "))
+    format!(
+        "{name}: {}{}",
+        steps.collect::<Vec<_>>().join(", then "),
+        direct_dial(&spec.attendant)
+    )
 }
 
 fn phones(site: &Site) -> Vec<String> {

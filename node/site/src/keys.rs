@@ -8,6 +8,7 @@ use strowger_api::{SITE_FILE_KEYS, SITE_SPOKEN};
 use strowger_core::ids::BlobId;
 use strowger_core::pbx::business_hours::HoursSpec;
 use strowger_core::pbx::parking::ParkSpec;
+use strowger_core::pbx::transfer::FailedTransfer;
 use strowger_core::site::{
     AgentSpec, CallbackOrder, DiallingMode, EncryptionPolicy, ExtensionSpec, FailoverMode,
     FromUserMode, MonitoringVisibility, NatSpec, NumberSpec, OutcomeRule, PauseSpec, PrivacyLevel,
@@ -169,6 +170,7 @@ macro_rules! words {
 // A new kind of words needs `ALL` and `as_str`, and a place here.
 words!(
     DiallingMode,
+    FailedTransfer,
     Formula,
     FromUserMode,
     TrunkDtmfMode,

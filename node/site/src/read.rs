@@ -107,6 +107,12 @@ pub(super) const TENANT: &[GlobalKey] = &[
         "maximum call duration, except for emergency calls; 0 = unlimited",
         |site| &mut site.max_call_ms,
     ).since(2),
+    GlobalKey::enumeration(
+        "failed_transfer",
+        "\"voicemail\"",
+        "whether an unanswered blind transfer first recalls the transferor, or goes to the target's voicemail",
+        |site| &mut site.failed_transfer,
+    ).since(3),
     say::VOICE,
     GlobalKey::audio(
         "music",
@@ -140,6 +146,8 @@ pub(super) const EXTENSION: &[ExtensionKey] = &[
     users::CALLER_ID,
 emergency::CALLER_ID,
 super::paging::INTERCOM,
+    super::script::attendant::EXTENSION_DIRECT_DIAL,
+    super::script::attendant::DIRECTORY_NAME,
     super::contact::UNLISTED,
     ExtensionKey::text(
         "contact",

@@ -3,6 +3,7 @@
 //! A site is refused if a caller could be left without a way on, or be led in circles without pressing
 //! a key, or if a step of a flow is never reached.
 
+pub(super) mod attendant;
 pub(super) mod record;
 pub(super) mod values;
 
@@ -15,14 +16,14 @@ use strowger_core::ivr::flow::lookup::{CALLER, placeholders};
 use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::limits::{ANSWER_DIGITS, ANSWER_TRIES, ANSWER_WAIT_MS, LOOK_UP_MS};
 use strowger_core::site::{
-    Attribute, BotStep, CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupStep,
-    MenuSpec, Prompt, RecordingOwner, Script, Target, find_routing_loop,
+    Attribute, BotStep, CollectSpec, DigitRule, DirectoryStep, FlowSpec, FlowStep, IvrTarget,
+    LookupStep, MenuSpec, NamePart, Prompt, RecordingOwner, Script, Target, find_routing_loop,
 };
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::{Located, nearest};
 
 use self::values::{steps, variables_set, variables_used};
-use super::keys::{SiteKey, fill};
+use super::keys::{SiteKey, fill, one_of};
 use super::read::{
     Part, SiteReader, check_reference, duplicate, invalid_value, name_of, read_name, validate_name,
     value_error,
@@ -107,6 +108,9 @@ pub(super) const MENU: &[MenuKey] = &[
     .since(1)
     .required()
     .display_with(|menu| menu.otherwise.to_string()),
+    attendant::MENU_DIRECT_DIAL,
+    attendant::MENU_TIMEOUT,
+    attendant::MENU_LANGUAGE,
 ];
 
 pub(super) const FLOW: &[FlowKey] = &[
@@ -116,7 +120,7 @@ pub(super) const FLOW: &[FlowKey] = &[
     FlowKey::custom(
         "steps",
         "[{play = \"hello.wav\", digits = \"6-10\", into = \"order\", otherwise = \"queue:main\"}, \
-         {go = \"menu:main\"}]",
+         {play = \"hello.wav\"}, {go = \"menu:main\"}]",
         "steps, run in order; see below",
         |reading, flow, part| {
             flow.steps = reading.flow_steps(part)?;
@@ -126,6 +130,9 @@ pub(super) const FLOW: &[FlowKey] = &[
     .since(1)
     .required()
     .display_with(|flow| words::list(flow.steps.iter().map(step_words))),
+    attendant::FLOW_DIRECT_DIAL,
+    attendant::FLOW_TIMEOUT,
+    attendant::FLOW_LANGUAGE,
 ];
 
 /// A step of a flow as it is written.
@@ -147,6 +154,8 @@ pub(super) struct FlowStepDraft {
     set: Option<String>,
     to: Option<String>,
     go: Option<IvrTarget>,
+    go_variable: Option<Located<String>>,
+    directory: Option<NamePart>,
     look_up: Option<LookUpName>,
     key: Option<String>,
     #[default(LOOK_UP_MS)]
@@ -249,7 +258,8 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::text(
         "otherwise",
         OTHERWISE,
-        "destination after the last attempt, a lookup timeout or a bot failure; required for these steps",
+        "destination after the last attempt, a lookup timeout or a bot failure; required for these steps. \
+         With `go`, the fallback of a variable target",
         |reading, step, text| {
             step.otherwise = Some(reading.onward(&text)?);
             Ok(())
@@ -408,11 +418,24 @@ pub(super) const STEP: &[DraftKey] = &[
         },
     ).since(2),
     DraftKey::text(
+        "directory",
+        "\"both\"",
+        "[dial-by-name](../operators/auto-attendant.md#dial-by-name), searching `first`, `last` or `both` names",
+        |_, step, text| {
+            step.directory = Some(one_of(&text, "a name part", &NamePart::ALL, NamePart::as_str)?);
+            Ok(())
+        },
+    ).since(3),
+    DraftKey::text(
         "go",
         "\"menu:main\"",
-        "destination: any number `target`, `back` or `hang_up`",
+        "destination: any number `target`, `back` or `hang_up`. The last step may use variables: `extension:{n}`",
         |reading, step, text| {
-            step.go = Some(reading.onward(&text)?);
+            if text.value.contains('{') {
+                step.go_variable = Some(text);
+            } else {
+                step.go = Some(reading.onward(&text)?);
+            }
             Ok(())
         },
     ).since(1),
@@ -468,7 +491,8 @@ const KINDS: &[Kind] = &[
     kind("sms", &["text"], &[]),
     kind("look_up", &["key", "otherwise"], &["timeout_ms", "unknown"]),
     kind("bot", &["otherwise"], &["handover"]),
-    kind("go", &[], &[]),
+    kind("directory", &["otherwise"], &["wait_s", "tries"]),
+    kind("go", &[], &["otherwise"]),
 ];
 
 /// True if a step asks for digits.
@@ -489,7 +513,7 @@ fn check_kind(part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let kind = kinds.find(|kind| part.key_location(kind.name).is_some());
     let Some(Kind { name: own, .. }) = kind else {
         let next = "add `play`, `say`, `ask`, `record`, `when`, `hours`, `set`, `customer`, `skill`, \
-                    `priority`, `sms`, `look_up`, `bot` or `go`";
+                    `priority`, `sms`, `look_up`, `bot`, `directory` or `go`";
         let what = "a flow step has no action";
         return fault(what.to_owned(), next.to_owned(), part.location());
     };
@@ -530,6 +554,21 @@ fn step_of(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, Operat
     let sms = sms.map(|(account, text)| Attribute::Sms(account, text));
     if let Some(attribute) = draft.attribute.or(priority).or(sms) {
         return Ok(FlowStep::Assign(attribute));
+    }
+    if let Some(part) = draft.directory {
+        return Ok(FlowStep::Directory(DirectoryStep {
+            part,
+            wait_ms: draft.wait_ms,
+            tries: draft.tries,
+            otherwise: draft.otherwise.unwrap_or_default(),
+        }));
+    }
+    if let Some(place) = part
+        .key_location("otherwise")
+        .filter(|_| draft.go.is_some())
+    {
+        let what = "`otherwise` cannot be combined with `go` to a fixed target";
+        return Err(value_error(what, "remove it", place));
     }
     let go = draft.go.unwrap_or_default();
     if let Some(prompt) = draft.prompt {
@@ -649,6 +688,18 @@ fn step_words(step: &FlowStep) -> String {
         }
         FlowStep::Record(step) => record::format_step(step),
         FlowStep::Go(go) => format!("go {go}"),
+        FlowStep::GoVariable(step) => format!(
+            "go {} otherwise {}",
+            step.template,
+            words::optional(step.otherwise.as_ref())
+        ),
+        FlowStep::Directory(step) => format!(
+            "directory {} wait_s {} tries {} otherwise {}",
+            step.part.as_str(),
+            step.wait_ms / 1_000,
+            step.tries,
+            step.otherwise
+        ),
     }
 }
 
@@ -692,6 +743,7 @@ impl SiteReader<'_> {
         let name = read_name(&mut part, "name")?;
         let mut spec = FlowSpec::default();
         fill(&[FLOW], self, &mut part, &mut spec)?;
+        attendant::check_direct_dial(&spec, &part)?;
         self.refuse_too_many(&name)?;
         let flows = &mut self.read.site.flows;
         let known = flows.insert(FlowName::from(name.value.as_str()), spec);
@@ -728,6 +780,7 @@ impl SiteReader<'_> {
                     next,
                 ))
             }
+            target if target.contains('{') => Err(attendant::misplaced_variable(text)),
             _ => self.target(text).map(IvrTarget::To),
         }
     }
@@ -773,15 +826,15 @@ impl SiteReader<'_> {
         }
         let mut steps: Vec<FlowStep> = Vec::with_capacity(parts.len());
         for step in parts {
-            if matches!(steps.last(), Some(FlowStep::Go(_))) {
+            if steps.last().is_some_and(FlowStep::is_final) {
                 let what = format!("unreachable step in flow {flow}");
-                let next = "remove it, or the `go` before it";
+                let next = "remove it, or the `go` or `directory` before it";
                 return fault(what, next, step.location());
             }
             steps.push(self.flow_step(step)?);
         }
         match part.key_location("steps") {
-            Some(place) if !matches!(steps.last(), Some(FlowStep::Go(_))) => {
+            Some(place) if !steps.last().is_some_and(FlowStep::is_final) => {
                 let what = format!("flow {flow} ends without a destination");
                 let next = "add {go = \"hang_up\"} or another `go` as its last step";
                 fault(what, next, place)
@@ -794,6 +847,14 @@ impl SiteReader<'_> {
         let mut draft = FlowStepDraft::default();
         fill(&[STEP, record::KEYS], self, &mut part, &mut draft)?;
         check_kind(&part)?;
+        if let Some(text) = draft.go_variable {
+            if draft.when.is_some() || draft.hours.is_some() {
+                return Err(attendant::misplaced_variable(&text));
+            }
+            return self
+                .variable_target(text, draft.otherwise)
+                .map(FlowStep::GoVariable);
+        }
         if let Some(bot) = draft.bot {
             return Ok(FlowStep::Bot(BotStep {
                 bot,

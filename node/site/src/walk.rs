@@ -2,7 +2,7 @@
 
 use strowger_api as api;
 use strowger_core::call::data::Variables;
-use strowger_core::ids::RecordingId;
+use strowger_core::ids::{ClientName, RecordingId};
 use strowger_core::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
 use strowger_core::ivr::flow::dtmf::{CollectedInput, DigitCollector};
 use strowger_core::ivr::flow::lookup::LookupRequest;
@@ -10,7 +10,7 @@ use strowger_core::ivr::flow::record::{RecordPhase, RecordResult};
 use strowger_core::ivr::flow::secure_dtmf::{SecretCheckRequest, SecretDigits, SecretVerdict};
 use strowger_core::ivr::flow::{ExpectedInput, IsOpen, IvrAction, MenuAnswer, ScriptRun};
 use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::site::{Script, Site};
+use strowger_core::site::{Script, Site, Target};
 use strowger_speech::system_prompts::render_site_text;
 
 /// The menu or flow with this name. `menu:` or `flow:` may stand before it; a menu is found first.
@@ -81,9 +81,10 @@ pub fn simulate(
 ) -> api::FlowTest {
     let mut given = walker.keys.split(',');
     let begins = script.to_string();
+    let client = client_of(site, &script);
     let (mut run, mut next) = ScriptRun::begin(
         script,
-        (0, walker.number),
+        (0, walker.number, client),
         walker.data,
         Vec::new(),
         site,
@@ -103,12 +104,7 @@ pub fn simulate(
             next = run.handle_input(site, is_open, &answer).next;
             continue;
         }
-        let heard = run
-            .current_prompt(site)
-            .map(|(prompt, _)| match &prompt.text {
-                Some(text) => render_site_text(site, text, &run.values),
-                None => prompt.file.clone(),
-            });
+        let heard = prompt_text(site, &run);
         let place = run.script.to_string();
         answering.next_prompt();
         let expects = run.expected_input(site);
@@ -118,7 +114,8 @@ pub fn simulate(
         };
         let is_recorded = run.record_step(site).is_some();
         let answered = run.handle_input(site, is_open, &answer);
-        let is_taken = answered.chosen.is_some() || is_recorded;
+        let is_taken = is_recorded
+            || run.notice.is_none() && (answered.chosen.is_some() || run.offered.is_some());
         let (after, speaks) = spoken(&mut run, answered.next, walker.is_silent, (site, is_open));
         next = after;
         let (presses, wrong) = match answer {
@@ -152,6 +149,31 @@ pub fn simulate(
         ends,
         steps,
     }
+}
+
+/// The client of the first number that targets a menu or flow.
+fn client_of(site: &Site, script: &Script) -> Option<ClientName> {
+    let target = Target::Script(script.clone());
+    let (number, _) = site
+        .numbers
+        .iter()
+        .find(|(_, spec)| spec.target == target)?;
+    site.client_of_number(number).cloned()
+}
+
+fn prompt_text(site: &Site, run: &ScriptRun) -> Option<String> {
+    if let Some(offered) = &run.offered {
+        let name = site.extensions.get(&offered.extension)?.searchable_name()?;
+        return Some(format!("{name}, {}", offered.extension));
+    }
+    if run.directory_step(site).is_some() {
+        return Some("dial-by-name".to_owned());
+    }
+    let (prompt, _) = run.current_prompt(site)?;
+    Some(match &prompt.text {
+        Some(text) => render_site_text(site, text, &run.values),
+        None => prompt.file.clone(),
+    })
 }
 
 /// Ends the current step with `report`, if it is a bot step.

@@ -50,6 +50,7 @@ mod actors;
 mod admission;
 mod agreement;
 mod apply_faults;
+mod attendant;
 mod carrier;
 mod chance;
 mod channels;

@@ -218,7 +218,8 @@ impl World {
             format!("5{:03}", self.chance.within(0, 60))
         };
         let to = match self.chance.within(0, 99) {
-            0..=39 => "4001",
+            0..=36 => "4001",
+            37..=39 => crate::attendant::NUMBER,
             40..=64 => "4002",
             65..=79 => "4003",
             80..=89 => "4004",
@@ -235,6 +236,11 @@ impl World {
         let far = self.add_far(&from, true, address, to);
         self.note(&format!("far end {far}: {from} calls {to} at {address}"));
         self.send(far, FromPhone::Invite, 0);
+        if to == crate::attendant::NUMBER {
+            for (at, key) in crate::attendant::input(far) {
+                self.after(at, Event::Habit(far, Habit::Key(key)));
+            }
+        }
         let patience = self.chance.span(5, 120_000);
         self.after(patience, Event::Habit(far, Habit::HangUp));
         if self.chance.once_in(100) {

@@ -110,6 +110,9 @@ pub fn site(plan: &Plan, version: u64, level: u32) -> Site {
     if level >= 3 {
         crate::voicemail::extend(&mut site);
     }
+    if level >= 3 {
+        crate::attendant::extend(&mut site);
+    }
     // An agent ID and an extension that are removed and reused.
     if level >= 3 && version % 2 == 1 {
         let extension = Extension::from(TEMP_EXTENSION);

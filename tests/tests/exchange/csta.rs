@@ -165,8 +165,15 @@ fn transfers(client: &mut Client, phones: &[Phone; 2]) {
     client.sees(
         "ServiceInitiated 1003 initiated, Originated 1003 connected, Delivered 1004 connected",
     );
-    assert_eq!(text(&client.sees("Failed 1004 connected"), "cause"), "busy");
-    client.sees("ConnectionCleared 1004 connected, ConnectionCleared 1003 null");
+    let failed = client.sees("Failed 1004 connected");
+    assert_eq!(text(&failed, "cause"), "busy");
+    client.sees("ConnectionCleared 1004 connected");
+    // The caller is still hearing the busy announcement.
+    client.ok(
+        "ClearCall",
+        &tag("callToBeCleared", &tag("callID", text(&failed, "callID"))),
+    );
+    client.sees("ConnectionCleared 1003 null");
 }
 
 #[test]

@@ -8,10 +8,13 @@
 //! else in [`ScriptRun::handle_input`] and [`ScriptRun::expected_input`].
 
 pub mod bot;
+pub mod direct_dial;
+pub mod directory;
 pub mod dtmf;
 pub mod lookup;
 pub mod record;
 pub mod secure_dtmf;
+mod variable_target;
 
 use std::collections::BTreeMap;
 
@@ -19,10 +22,11 @@ use serde::{Deserialize, Serialize};
 
 use self::record::RecordPhase;
 use self::secure_dtmf::SecureDtmfPrompt;
-use crate::call::LegRole;
 use crate::call::data::Variables;
-use crate::ids::HoursName;
-use crate::ivr::speech::DtmfDigit;
+use crate::call::{Cause, Disposition, LegRole};
+use crate::ids::{ClientName, HoursName};
+use crate::ivr::speech::{Announcement, CallFailure, DtmfDigit, Language};
+use crate::ivr::text::{SpokenPart, SpokenText};
 use crate::limits;
 use crate::site::{
     Attribute, DigitRule, FlowStep, IvrTarget, MenuSpec, Prompt, Script, Site, Target,
@@ -51,6 +55,21 @@ pub struct ScriptRun {
     /// Attributes that steps have set, until they are moved to the call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub assigned: Vec<Attribute>,
+    /// The client whose extensions the caller may select.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub client: Option<ClientName>,
+    /// Played before the current prompt, or before the call ends.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub notice: Option<Announcement>,
+    /// Why the caller's last choice failed: the call's result, unless another choice follows.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub failure: Option<(Disposition, Cause)>,
+    /// The current match of dial-by-name.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub offered: Option<directory::DirectoryMatch>,
+    /// How often this flow's variable target selected nothing.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub invalid_targets: u32,
     /// The versions that canaries give this caller. Empty between commands.
     #[serde(skip)]
     pub canaries: Vec<CanaryChoice>,
@@ -100,6 +119,8 @@ pub enum ExpectedInput {
     Secret(SecureDtmfPrompt),
     /// Any: the site has changed, and does not have the question any more. They may be secret.
     Outdated,
+    /// An option or an extension.
+    DirectDial(direct_dial::DirectDial),
     /// None: something is looked up. Keys are kept for the next question.
     LookUp,
 }
@@ -176,7 +197,7 @@ impl ScriptRun {
     /// the caller's number, if it is proven, and `data` what the call carries already.
     pub fn begin(
         script: Script,
-        (heard, caller): (u32, Option<String>),
+        (heard, caller, client): (u32, Option<String>, Option<ClientName>),
         data: Variables,
         mut canaries: Vec<CanaryChoice>,
         site: &Site,
@@ -192,6 +213,11 @@ impl ScriptRun {
             values: data.into_iter().chain(caller).collect(),
             assigned: Vec::new(),
             before: Vec::new(),
+            client,
+            notice: None,
+            failure: None,
+            offered: None,
+            invalid_targets: 0,
             take: RecordPhase::default(),
         };
         let next = run.follow(site, is_open);
@@ -200,6 +226,7 @@ impl ScriptRun {
 
     /// The site has changed what the caller hears: the menu or flow begins anew.
     pub fn restart(&mut self, site: &Site, is_open: IsOpen<'_>) -> IvrTransition {
+        self.notice = None;
         self.begins_at(0);
         let next = self.follow(site, is_open);
         IvrTransition { chosen: None, next }
@@ -209,7 +236,7 @@ impl ScriptRun {
     pub fn current_prompt<'s>(&self, site: &'s Site) -> Option<(&'s Prompt, u64)> {
         match self.present(site)? {
             Present::Menu(menu) => Some((&menu.prompt, menu.wait_ms)),
-            Present::Step(FlowStep::Play(prompt)) => Some((prompt, 0)),
+            Present::Step(FlowStep::Play(prompt)) => Some((prompt, self.direct_dial_wait_ms(site))),
             Present::Step(FlowStep::Ask(ask)) => Some((&ask.prompt, ask.wait_ms)),
             Present::Step(FlowStep::Record(step)) => self.take.current_prompt(step),
             Present::Step(
@@ -218,14 +245,56 @@ impl ScriptRun {
                 | FlowStep::Set { .. }
                 | FlowStep::Assign(_)
                 | FlowStep::Go(_)
+                | FlowStep::Directory(_)
+                | FlowStep::GoVariable(_)
                 | FlowStep::Bot(_)
                 | FlowStep::LookUp(_),
             ) => None,
         }
     }
 
+    /// The current prompt with its notice and variables; `None` if it is a single audio file.
+    pub fn composed_prompt(&self, site: &Site) -> Option<SpokenText> {
+        let language = site.ivr_language(Some(&self.script));
+        let is_pack = matches!(language, Language::Pack(_));
+        let compose = |parts| SpokenText {
+            voice: site.voice.clone(),
+            language: Some(if is_pack { Language::En } else { language }),
+            own_words: is_pack.then(|| language.code()),
+            parts,
+        };
+        let mut text = if let Some(step) = self.directory_step(site) {
+            compose(self.directory_prompt(site, step))
+        } else {
+            let (prompt, _) = self.current_prompt(site)?;
+            let file = self
+                .notice
+                .map(|_| compose(vec![SpokenPart::Sound(prompt.sound)]));
+            prompt.tts_text(&self.values).or(file)?
+        };
+        if let Some(notice) = self.notice {
+            text.parts
+                .insert(0, SpokenPart::Announcement(language, notice));
+        }
+        Some(text)
+    }
+
+    /// The menus and flows that led to the caller's last menu, including it.
+    pub(crate) fn menu_path(&self) -> Vec<Script> {
+        let mut path = self.before.clone();
+        path.push(self.script.clone());
+        let menu = path
+            .iter()
+            .rposition(|script| matches!(script, Script::Menu(_)));
+        path.truncate(menu.map_or(0, |index| index + 1));
+        path
+    }
+
     /// The keys that answer the present prompt.
     pub fn expected_input(&self, site: &Site) -> ExpectedInput {
+        if let Some(dial) = self.direct_dial(site) {
+            return ExpectedInput::DirectDial(dial);
+        }
         match self.present(site) {
             Some(Present::Menu(_)) => ExpectedInput::Key,
             Some(Present::Step(FlowStep::Ask(ask))) => match &ask.digits {
@@ -238,6 +307,7 @@ impl ScriptRun {
                 }),
             },
             Some(Present::Step(FlowStep::LookUp(_))) => ExpectedInput::LookUp,
+            Some(Present::Step(FlowStep::Directory(_))) => self.directory_input(),
             Some(Present::Step(FlowStep::Bot(_))) => ExpectedInput::Only(None),
             Some(Present::Step(FlowStep::Record(_))) => self.take.expected_input(),
             Some(Present::Step(
@@ -246,6 +316,7 @@ impl ScriptRun {
                 | FlowStep::During { .. }
                 | FlowStep::Set { .. }
                 | FlowStep::Assign(_)
+                | FlowStep::GoVariable(_)
                 | FlowStep::Go(_),
             ))
             | None => ExpectedInput::Nothing,
@@ -254,6 +325,23 @@ impl ScriptRun {
 
     /// The caller has answered the present prompt.
     pub fn handle_input(
+        &mut self,
+        site: &Site,
+        is_open: IsOpen<'_>,
+        answer: &MenuAnswer,
+    ) -> IvrTransition {
+        self.notice = None;
+        let failure = self.failure.take();
+        let transition = self
+            .handle_direct_dial(answer, (site, is_open))
+            .unwrap_or_else(|| self.answer_step(site, is_open, answer));
+        if transition.chosen.is_none() {
+            self.failure = self.failure.or(failure);
+        }
+        transition
+    }
+
+    fn answer_step(
         &mut self,
         site: &Site,
         is_open: IsOpen<'_>,
@@ -318,6 +406,9 @@ impl ScriptRun {
             Some(Present::Step(FlowStep::Record(_))) => {
                 self.handle_record_input(site, is_open, answer)
             }
+            Some(Present::Step(FlowStep::Directory(step))) => {
+                return self.handle_directory_input(step, answer, (site, is_open));
+            }
             // It has been heard, or the site has changed meanwhile.
             Some(Present::Step(_)) => self.pass(site, is_open),
         };
@@ -339,6 +430,8 @@ impl ScriptRun {
             | FlowStep::Set { .. }
             | FlowStep::Assign(_)
             | FlowStep::Go(_)
+            | FlowStep::Directory(_)
+            | FlowStep::GoVariable(_)
             | FlowStep::Bot(_)
             | FlowStep::LookUp(_) => None,
         });
@@ -361,9 +454,20 @@ impl ScriptRun {
         }
     }
 
+    fn flow_steps<'s>(&self, site: &'s Site) -> &'s [FlowStep] {
+        let Script::Flow(name) = &self.script else {
+            return &[];
+        };
+        site.flows
+            .get(name)
+            .map(|flow| flow.steps.as_slice())
+            .unwrap_or_default()
+    }
+
     /// This step of a flow begins, or a menu.
     fn begins_at(&mut self, step: usize) {
         (self.step, self.failed, self.take) = (step, 0, RecordPhase::default());
+        self.offered = None;
     }
 
     /// The next step of the flow follows.
@@ -419,6 +523,7 @@ impl ScriptRun {
         if let Some(script) = script {
             self.script = script;
         }
+        self.invalid_targets = 0;
         self.begins_at(0);
         None
     }
@@ -432,7 +537,10 @@ impl ScriptRun {
                 Some(Present::Step(step)) => step,
             };
             let way = match step {
-                FlowStep::Play(_) | FlowStep::Ask(_) | FlowStep::Record(_) => {
+                FlowStep::Play(_)
+                | FlowStep::Ask(_)
+                | FlowStep::Record(_)
+                | FlowStep::Directory(_) => {
                     return self.stop(IvrAction::Hears);
                 }
                 FlowStep::Bot(_) => return self.stop(IvrAction::Bot),
@@ -469,6 +577,10 @@ impl ScriptRun {
                 }
                 FlowStep::During { hours, go } => is_open(hours).then_some(go),
                 FlowStep::Go(go) => Some(go),
+                FlowStep::GoVariable(step) => match self.go_to_variable_target(site, step) {
+                    Some(next) => return next,
+                    None => continue,
+                },
             };
             match way {
                 None => self.step += 1,
@@ -479,6 +591,11 @@ impl ScriptRun {
                 }
             }
         }
+        self.end_at_limit()
+    }
+
+    fn end_at_limit(&mut self) -> IvrAction {
+        self.notice = Some(Announcement::CallFailed(CallFailure::Other));
         IvrAction::Ends
     }
 
@@ -486,7 +603,10 @@ impl ScriptRun {
     fn stop(&mut self, next: IvrAction) -> IvrAction {
         self.prompt = self.prompt.saturating_add(1);
         if self.prompt > limits::PROMPTS_PER_CALL {
-            return IvrAction::Ends;
+            return self.end_at_limit();
+        }
+        if next != IvrAction::Hears {
+            self.notice = None;
         }
         next
     }

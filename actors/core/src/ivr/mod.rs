@@ -1,6 +1,7 @@
 //! Announcements, texts, and the keys people press.
 
 pub mod flow;
+pub mod keypad;
 pub mod number_rules;
 pub mod numerals;
 pub mod prompt_set;

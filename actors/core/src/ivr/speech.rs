@@ -6,6 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::numerals::{Numerals, number, quantity};
+use crate::site::NamePart;
 
 /// A language the exchange speaks.
 #[derive(
@@ -104,6 +105,20 @@ pub enum Announcement {
     CallerLeft,
     /// Nobody is there at this time.
     Closed,
+    /// The chosen target failed, and the menu follows.
+    TargetFailed(CallFailure),
+    /// The target failed, and the call ends.
+    CallFailed(CallFailure),
+    /// The caller dialled no valid extension.
+    InvalidExtension,
+    /// Dial-by-name asks for letters.
+    DirectorySearch(NamePart),
+    /// The options after a name.
+    DirectoryChoice,
+    /// No name matches.
+    DirectoryNoMatch,
+    /// The caller skipped the last match.
+    DirectoryNoMore,
     /// Before a conference room: the PIN is to be typed.
     PinAsked,
     /// The last PIN was wrong, and another one is to be typed. The number of wrong ones tells it from those before.
@@ -130,6 +145,36 @@ impl Announcement {
     /// True if the caller is asked for a PIN. Only the PIN counts then, not the end of the question.
     pub fn is_pin_prompt(&self) -> bool {
         matches!(self, Self::PinAsked | Self::PinWrong(_))
+    }
+}
+
+/// Why a call could not be connected, as far as the caller is told.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CallFailure {
+    /// The target is busy or declined.
+    Busy,
+    /// It did not answer, is unreachable or was removed.
+    Unavailable,
+    /// Congestion, a limit or an invalid target.
+    Other,
+}
+
+impl CallFailure {
+    /// Classifies a SIP status.
+    pub(crate) fn from_status(status: u16) -> Self {
+        match status {
+            486 | 600 | 603 => Self::Busy,
+            408 | 480 => Self::Unavailable,
+            _ => Self::Other,
+        }
+    }
+
+    fn prompt(self) -> PromptToken {
+        match self {
+            Self::Busy => "party-busy",
+            Self::Unavailable => "party-unavailable",
+            Self::Other => "call-failed",
+        }
     }
 }
 
@@ -173,6 +218,15 @@ pub fn announcement_prompts<'t>(
         // The first words are often lost while the user lifts the phone.
         Announcement::ConfirmCall => vec!["confirm-call"; 3],
         Announcement::Closed => vec!["closed"],
+        Announcement::TargetFailed(failure) => vec![failure.prompt()],
+        Announcement::CallFailed(failure) => vec![failure.prompt(), "try-later"],
+        Announcement::InvalidExtension => vec!["extension-invalid"],
+        Announcement::DirectorySearch(NamePart::Both) => vec!["directory-both"],
+        Announcement::DirectorySearch(NamePart::First) => vec!["directory-first"],
+        Announcement::DirectorySearch(NamePart::Last) => vec!["directory-last"],
+        Announcement::DirectoryChoice => vec!["directory-choice"],
+        Announcement::DirectoryNoMatch => vec!["directory-no-match"],
+        Announcement::DirectoryNoMore => vec!["directory-no-more"],
         Announcement::PinAsked => vec!["mail-pin"],
         Announcement::PinWrong(_) => vec!["pin-wrong", "mail-pin"],
         Announcement::PinRefused => vec!["pin-refused"],

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::speech::Language;
+use super::speech::{Announcement, Language};
 use super::value::{ValueKind, format_for_tts};
 use crate::ids::BlobId;
 
@@ -67,6 +67,15 @@ pub enum SpokenPart {
     Sound(BlobId),
     /// A value, and how it is said.
     Value(ValueKind, String),
+    /// A system prompt.
+    Announcement(Language, Announcement),
+    /// A person's name.
+    Name {
+        /// The text for TTS.
+        name: String,
+        /// The letters that are read out if TTS fails.
+        spelling: String,
+    },
 }
 
 impl TextSpec {

@@ -65,6 +65,18 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("MetaRow.restore_hold", 3),
     ("ResponseCounts.deferred", 3),
     ("ScoreRow.contact", 3),
+    ("CallRow.return_path", 3),
+    ("CallRow.returned_at", 3),
+    ("ExtensionSpec.directory_name", 3),
+    ("ExtensionSpec.no_direct_dial", 3),
+    ("FlowSpec.attendant", 3),
+    ("MenuSpec.attendant", 3),
+    ("ScriptRun.client", 3),
+    ("ScriptRun.failure", 3),
+    ("ScriptRun.invalid_targets", 3),
+    ("ScriptRun.notice", 3),
+    ("ScriptRun.offered", 3),
+    ("Site.failed_transfer", 3),
     ("SiteRow.delegated_routes", 3),
     ("SiteRow.tenures", 3),
     ("Task.disputed", 3),
@@ -214,9 +226,12 @@ variants! {
            NotCalled;
         2: NoAgent OptOutOffer OptedOut;
         3: ConfirmCall;
+        3: TargetFailed CallFailed InvalidExtension DirectorySearch DirectoryChoice DirectoryNoMatch
+           DirectoryNoMore;
     }
+    crate::ivr::speech::CallFailure as CallFailure { 3: Busy Unavailable Other; }
     crate::ivr::speech::Language as Language { 1: En Zh; 2: Pack; }
-    crate::ivr::text::SpokenPart as SpokenPart { 1: Sound Value; }
+    crate::ivr::text::SpokenPart as SpokenPart { 1: Sound Value; 3: Announcement Name; }
     crate::ivr::text::TextPart as TextPart { 1: Fixed Value; }
     crate::ivr::value::Currency as Currency { 1: Usd Eur Cny; }
     crate::ivr::value::ValueKind as ValueKind { 1: Text Digits Number Money Date Time; }
@@ -254,6 +269,7 @@ variants! {
     }
     crate::pbx::forwarding::ForwardWhen as ForwardWhen { 1: Always Busy NoAnswer Unreachable; }
     crate::pbx::phone::PhoneName as PhoneName { 1: Extension Agent; }
+    crate::pbx::transfer::FailedTransfer as FailedTransfer { 3: Recall Voicemail; }
     crate::pbx::transfer::TransferProgress as Progress { 1: Rings Returns Over; }
     crate::quality::review::Contact as ReviewContact { 2: Call Conversation Training; }
     crate::quality::review::Origin as ReviewOrigin {
@@ -300,11 +316,13 @@ variants! {
     crate::site::FlowStep as FlowStep {
         1: Play Ask When During Set Go LookUp Record;
         2: Assign Bot;
+        3: Directory GoVariable;
     }
     crate::site::FromUserMode as FromAs { 1: Caller Account; }
     crate::site::TrunkDtmfMode as KeysAs { 1: Events Info Sound; }
     crate::site::MonitoringVisibility as Listening { 1: Shown Hidden; }
     crate::site::MailboxOwner as MailboxOwner { 1: Extension Queue; }
+    crate::site::NamePart as NamePart { 3: Both First Last; }
     crate::site::IvrTarget as Onward { 1: To Repeat Back HangUp; }
     crate::site::OutcomeRule as OutcomeRule { 1: Asked Forced; }
     crate::site::PricedUnit as PricedUnit {

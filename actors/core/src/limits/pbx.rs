@@ -41,3 +41,9 @@ pub const FOLLOW_ME_RING_MS: std::ops::RangeInclusive<u64> = 5_000..=120_000;
 
 /// An answer that is not confirmed by then is voicemail, and is disconnected, ms.
 pub const CONFIRM_ANSWER_MS: u64 = 15_000;
+
+/// Default inter-digit timeout of direct dial, ms.
+pub const DIRECT_DIAL_TIMEOUT_MS: u64 = 3_000;
+
+/// Letters that dial-by-name needs for a prefix match. Fewer would list most of the directory.
+pub const DIRECTORY_LETTERS: usize = 3;

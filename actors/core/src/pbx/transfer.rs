@@ -1,6 +1,7 @@
 //! Blind and attended transfers, in the rows of calls and CDRs.
 
 use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
 
 use crate::call::Cause;
 use crate::ids::{AgentId, CallId, LegId, QueueName};
@@ -49,6 +50,18 @@ impl Transfer {
             consult: None,
             asks_first: false,
         }
+    }
+}
+
+named_enum! {
+    /// Where a blind transfer goes if its target is busy, unreachable or does not answer.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum FailedTransfer {
+        /// Back to the transferor.
+        #[default]
+        Recall = "recall",
+        /// To the target's voicemail, if it has a mailbox.
+        Voicemail = "voicemail",
     }
 }
 

@@ -9,7 +9,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
-use super::{BotStep, SecureDtmfCheck, Site, Target};
+use super::{AttendantSpec, BotStep, DirectoryStep, SecureDtmfCheck, Site, Target, VariableTarget};
 use crate::acd::skill::SkillRule;
 use crate::ids::{
     AccountId, BlobId, FlowName, HoursName, LookUpName, MailboxName, MenuName, QueueName,
@@ -98,6 +98,8 @@ fn prompts_of(step: &FlowStep) -> impl Iterator<Item = &Prompt> {
         | FlowStep::Set { .. }
         | FlowStep::Assign(_)
         | FlowStep::Go(_)
+        | FlowStep::Directory(_)
+        | FlowStep::GoVariable(_)
         | FlowStep::Bot(_)
         | FlowStep::LookUp(_) => (None, None),
     };
@@ -145,6 +147,9 @@ pub struct MenuSpec {
     pub tries: u32,
     /// Where such a caller goes then.
     pub otherwise: IvrTarget,
+    /// Direct dial and the prompt language.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub attendant: AttendantSpec,
 }
 
 /// A flow.
@@ -152,6 +157,9 @@ pub struct MenuSpec {
 pub struct FlowSpec {
     /// Its steps, in order. The last one leads on.
     pub steps: Vec<FlowStep>,
+    /// Direct dial and the prompt language.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub attendant: AttendantSpec,
 }
 
 /// A step of a flow.
@@ -194,6 +202,10 @@ pub enum FlowStep {
     Assign(Attribute),
     /// Connects a voice bot. The next step follows if it ends without a handover.
     Bot(BotStep),
+    /// Dial-by-name.
+    Directory(DirectoryStep),
+    /// Routes to a target that variables select.
+    GoVariable(VariableTarget),
 }
 
 /// What an instant step does to the call: mostly, it sets a routing attribute.
@@ -319,6 +331,11 @@ impl fmt::Display for RecordingOwner {
 }
 
 impl FlowStep {
+    /// True if it never continues with a next step.
+    pub fn is_final(&self) -> bool {
+        matches!(self, Self::Go(_) | Self::GoVariable(_) | Self::Directory(_))
+    }
+
     /// Where it may lead instead of to the next step.
     fn ways(&self) -> impl Iterator<Item = &IvrTarget> {
         let (way, other) = match self {
@@ -326,10 +343,17 @@ impl FlowStep {
             Self::When { go, .. } | Self::During { go, .. } | Self::Go(go) => (Some(go), None),
             Self::LookUp(step) => (Some(&step.otherwise), step.unknown.as_ref()),
             Self::Bot(step) => (Some(&step.otherwise), None),
+            Self::Directory(step) => (Some(&step.otherwise), None),
+            Self::GoVariable(step) => (step.otherwise.as_ref(), None),
             Self::Record(step) => (Some(&step.otherwise), None),
             Self::Play(_) | Self::Set { .. } | Self::Assign(_) => (None, None),
         };
-        way.into_iter().chain(other)
+        let candidates = if let Self::GoVariable(step) = self {
+            step.candidates.as_slice()
+        } else {
+            &[]
+        };
+        way.into_iter().chain(other).chain(candidates)
     }
 
     /// Where a bot may send the caller. Like a menu choice, that needs the caller's input.

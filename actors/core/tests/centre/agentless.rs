@@ -39,9 +39,11 @@ pub fn ivr(adjust: impl FnOnce(&mut CampaignSpec)) -> World {
     world_with(|site, spec| {
         site.flows.insert(
             "poll".into(),
-            FlowSpec {
-                steps: vec![ask("age"), ask("score"), FlowStep::Go(IvrTarget::HangUp)],
-            },
+            FlowSpec::new(vec![
+                ask("age"),
+                ask("score"),
+                FlowStep::Go(IvrTarget::HangUp),
+            ]),
         );
         (spec.pace, spec.content.per_minute) = (DiallingMode::Agentless, 1_200);
         spec.content.creative.flow = Some("poll".into());

@@ -28,7 +28,7 @@ fn site() -> Site {
         FlowStep::Bot(bot),
         FlowStep::Go(IvrTarget::To(extension("1001"))),
     ];
-    site.flows.insert("front".into(), FlowSpec { steps });
+    site.flows.insert("front".into(), FlowSpec::new(steps));
     site.numbers.insert("5001".into(), number(flow("front")));
     site
 }

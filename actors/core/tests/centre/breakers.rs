@@ -64,9 +64,7 @@ impl Dialer {
             site.bots.insert("ada".into(), StreamSpec::default());
             site.flows.insert(
                 "talk".into(),
-                FlowSpec {
-                    steps: vec![FlowStep::Bot(bot), FlowStep::Go(IvrTarget::HangUp)],
-                },
+                FlowSpec::new(vec![FlowStep::Bot(bot), FlowStep::Go(IvrTarget::HangUp)]),
             );
             (spec.pace, spec.attempts, spec.pause_ms) = (mode, 1, 60_000);
             if mode == DiallingMode::Agentless {

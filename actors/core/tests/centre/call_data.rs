@@ -31,7 +31,7 @@ fn centre(attributes: Vec<Attribute>) -> World {
     ];
     steps.extend(attributes.into_iter().map(FlowStep::Assign));
     steps.push(FlowStep::Go(IvrTarget::To(queue("support"))));
-    site.flows.insert("order".into(), FlowSpec { steps });
+    site.flows.insert("order".into(), FlowSpec::new(steps));
     let bob = site
         .agents
         .get_mut(&AgentId::from("bob"))

@@ -187,6 +187,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "call/stages/clearing",
             "call/stages/connect",
             "call/stages/error_tone",
+            "call/stages/failure",
             "call/stages/mod",
             "call/stages/playback",
             "conversation/rules/sms",

@@ -63,9 +63,9 @@ fn house() -> Site {
     });
     let leave = FlowStep::Go(IvrTarget::To(extension("1001")));
     let steps = vec![ask, look_up("{order}"), if_sent(), leave.clone()];
-    site.flows.insert("order".into(), FlowSpec { steps });
+    site.flows.insert("order".into(), FlowSpec::new(steps));
     let steps = vec![look_up("{caller}"), if_sent(), leave];
-    site.flows.insert("known".into(), FlowSpec { steps });
+    site.flows.insert("known".into(), FlowSpec::new(steps));
     site.numbers.insert("5001".into(), number(flow("order")));
     site.numbers.insert("5002".into(), number(flow("known")));
     site
@@ -161,7 +161,7 @@ fn values_of_an_earlier_key_are_not_taken_for_another() {
         let mut site = house();
         let leave = FlowStep::Go(IvrTarget::To(extension("1001")));
         let steps = vec![if_sent(), leave];
-        site.flows.insert("compare".into(), FlowSpec { steps });
+        site.flows.insert("compare".into(), FlowSpec::new(steps));
         let mut second = look_up("{state}");
         if let FlowStep::LookUp(step) = &mut second {
             step.otherwise = IvrTarget::To(flow("compare"));

@@ -90,6 +90,7 @@ pub fn house() -> Site {
         wait_ms: 5_000,
         tries: 2,
         otherwise: IvrTarget::To(queue("sales")),
+        ..MenuSpec::default()
     };
     site.menus.insert("main".into(), main);
     let order = DigitRule::Any {
@@ -112,7 +113,7 @@ pub fn house() -> Site {
         },
         FlowStep::Go(IvrTarget::To(queue("support"))),
     ];
-    site.flows.insert("order".into(), FlowSpec { steps });
+    site.flows.insert("order".into(), FlowSpec::new(steps));
     site.numbers.insert("5000".into(), number(menu("main")));
     site.numbers.insert("5001".into(), number(flow("order")));
     site
@@ -466,7 +467,7 @@ fn a_party_is_passed_on_to_a_menu() {
 fn a_party_comes_back_whom_a_flow_leads_to_nobody() {
     let mut site = house();
     let steps = vec![FlowStep::Go(IvrTarget::To(extension("1008")))];
-    site.flows.insert("direct".into(), FlowSpec { steps });
+    site.flows.insert("direct".into(), FlowSpec::new(steps));
     site.numbers.insert("5002".into(), number(flow("direct")));
     let mut world = world(site);
     let (call, _, called) = talk(&mut world, "1001", "1002");
@@ -478,7 +479,7 @@ fn a_party_comes_back_whom_a_flow_leads_to_nobody() {
 fn call_that_would_go_in_circles_ends() {
     let mut site = house();
     let steps = vec![FlowStep::Go(IvrTarget::To(extension("1003")))];
-    site.flows.insert("round".into(), FlowSpec { steps });
+    site.flows.insert("round".into(), FlowSpec::new(steps));
     site.numbers.insert("5002".into(), number(flow("round")));
     let mut world = world(site);
     forwards_all(&mut world, "1003", "5002");

@@ -310,7 +310,7 @@ fn add_menus(site: &mut Site) {
         },
         FlowStep::Go(IvrTarget::To(menu.clone())),
     ];
-    site.flows.insert("office".into(), FlowSpec { steps });
+    site.flows.insert("office".into(), FlowSpec::new(steps));
     let mailbox = Target::Script(Script::Mailbox("sales".into()));
     for (number, target) in [("5000", menu), ("5001", flow), ("5002", mailbox)] {
         let spec = NumberSpec {

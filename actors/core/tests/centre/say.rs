@@ -67,7 +67,7 @@ fn house() -> Site {
         FlowStep::Play(prompt(3, Some(text()))),
         FlowStep::Go(IvrTarget::HangUp),
     ];
-    site.flows.insert("order".into(), FlowSpec { steps });
+    site.flows.insert("order".into(), FlowSpec::new(steps));
     let number = NumberSpec {
         target: Target::Script(Script::Flow("order".into())),
         public: true,

@@ -41,7 +41,7 @@ fn house(step: RecordStep) -> Site {
     let mut site = site();
     let leave = FlowStep::Go(IvrTarget::To(queue("support")));
     let steps = vec![FlowStep::Record(step), leave];
-    site.flows.insert("complaint".into(), FlowSpec { steps });
+    site.flows.insert("complaint".into(), FlowSpec::new(steps));
     site.numbers
         .insert("5001".into(), number(flow("complaint")));
     let owner = MailboxOwner::Queue(QueueName::from("support"));

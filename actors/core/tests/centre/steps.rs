@@ -64,7 +64,7 @@ fn house() -> Site {
         ("complaint", "5004", records),
     ] {
         let steps = vec![step, FlowStep::Go(IvrTarget::HangUp)];
-        site.flows.insert(name.into(), FlowSpec { steps });
+        site.flows.insert(name.into(), FlowSpec::new(steps));
         site.numbers.insert(dialled.into(), number(flow(name)));
     }
     let mailbox = MailboxSpec::for_owner(MailboxOwner::Extension("1002".into()));

@@ -45,7 +45,8 @@ fn world() -> World {
         ask("settled"),
         FlowStep::Go(IvrTarget::HangUp),
     ];
-    site.flows.insert("satisfaction".into(), FlowSpec { steps });
+    site.flows
+        .insert("satisfaction".into(), FlowSpec::new(steps));
     for queue in site.queues.values_mut() {
         queue.survey = Some("satisfaction".into());
     }

@@ -35,12 +35,8 @@ fn canary_site(percent: u64, is_sticky: bool) -> Site {
     let mut site = site();
     let queue = FlowStep::Go(IvrTarget::To(Target::Queue("support".into())));
     for (name, next) in [("old", queue), ("new", go("old")), ("front", go("old"))] {
-        site.flows.insert(
-            name.into(),
-            FlowSpec {
-                steps: vec![ask(name), next],
-            },
-        );
+        site.flows
+            .insert(name.into(), FlowSpec::new(vec![ask(name), next]));
     }
     for (number, name) in [("4008", "old"), ("4077", "front")] {
         let mut spec = site.numbers["4008"].clone();
@@ -213,12 +209,9 @@ fn a_nested_flow_is_split_and_an_edit_resets_its_sample() {
         Sample { misses: 1, size: 1 }
     );
     let mut edited = canary_site(100, false);
-    edited.flows.insert(
-        "new".into(),
-        FlowSpec {
-            steps: vec![go("old")],
-        },
-    );
+    edited
+        .flows
+        .insert("new".into(), FlowSpec::new(vec![go("old")]));
     apply(&mut world, edited);
     world.leaves(calls[1]);
     assert_eq!(
@@ -235,12 +228,8 @@ fn a_loop_through_the_candidate_is_found() {
         ("new", "old", false),
         ("new", "front", true),
     ] {
-        site.flows.insert(
-            name.into(),
-            FlowSpec {
-                steps: vec![go(next)],
-            },
-        );
+        site.flows
+            .insert(name.into(), FlowSpec::new(vec![go(next)]));
         assert_eq!(
             find_routing_loop(&site).is_some(),
             loops,

@@ -11,6 +11,7 @@ use strowger_core::site::{
     CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupStep, MenuSpec, NumberSpec,
     Prompt, Script, SecureDtmfCheck, SecureDtmfLookup, Site, Target,
 };
+use strowger_core::state::command::{Command, SiteApply};
 
 use super::told::{HANGS, PIN};
 use super::{Bench, answer, site};
@@ -41,7 +42,7 @@ pub fn flow() -> Site {
     };
     let menu = Target::Script(Script::Menu("main".into()));
     let steps = vec![FlowStep::Ask(ask), FlowStep::Go(IvrTarget::To(menu))];
-    site.flows.insert("order".into(), FlowSpec { steps });
+    site.flows.insert("order".into(), FlowSpec::new(steps));
     let device = Target::Extension(Extension::from("1090"));
     let key = DtmfDigit::parse('1').expect("a key");
     let menu = MenuSpec {
@@ -135,7 +136,7 @@ async fn machine_that_types_without_end_does_not_fill_the_log() {
         site.flows[&order].steps[0].clone(),
         FlowStep::Go(IvrTarget::To(again)),
     ];
-    site.flows.insert(order, FlowSpec { steps });
+    site.flows.insert(order, FlowSpec::new(steps));
     let mut bench = Bench::with(site).await;
     let (call, caller) = bench.call("5001").await;
     let c = caller.n();
@@ -217,7 +218,7 @@ async fn look_up_that_hangs_delays_the_call_no_longer_than_allowed() {
         look_up(HANGS),
         FlowStep::Go(IvrTarget::HangUp),
     ];
-    site.flows.insert("order".into(), FlowSpec { steps });
+    site.flows.insert("order".into(), FlowSpec::new(steps));
     let mut bench = Bench::with(site).await;
     let (_, caller) = bench.call("5001").await;
     // The first answer leads on at once.
@@ -229,4 +230,37 @@ async fn look_up_that_hangs_delays_the_call_no_longer_than_allowed() {
     let waited = asked_at.elapsed();
     let allowed = Duration::from_millis(790)..Duration::from_millis(900);
     assert!(allowed.contains(&waited), "{waited:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn direct_dial_waits_only_while_the_input_is_ambiguous() {
+    for (keys, waits) in [("1", true), ("1#", false), ("1090", false)] {
+        let mut site = flow();
+        let attendant = &mut site.menus.entry("main".into()).or_default().attendant;
+        (attendant.direct_dial, attendant.digit_timeout_ms) = (true, 5_000);
+        let mut bench = Bench::new().await;
+        bench.commit(&Command::Raise { level: 3 });
+        bench.commit(&Command::SiteApply(SiteApply {
+            site: site.into(),
+            text: String::new(),
+            base: 1,
+            times: Vec::new(),
+            secrets: Vec::new(),
+        }));
+        let (call, caller) = bench.call("5001").await;
+        let c = caller.n();
+        bench.expect(&[&format!("build_answer {c}")]).await;
+        bench.event(call, caller, answer());
+        bench
+            .expect(&[&format!("answer {c}"), &format!("hear {c} menu")])
+            .await;
+        for key in "4711".chars().chain(keys.chars()) {
+            bench.event(call, caller, pressed(key));
+        }
+        if waits {
+            tokio::time::sleep(Duration::from_millis(4_500)).await;
+            assert_eq!(asked(&bench, call), (2, String::from("1")));
+        }
+        soon(|| chosen(&bench, call) == ["4711", keys.trim_end_matches('#')]).await;
+    }
 }

@@ -225,7 +225,8 @@ impl Events {
             Disposition::Busy | Disposition::NoAnswer | Disposition::Rejected | Disposition::Failed,
             cause,
         )) = row.ending
-            && target.connections.is_empty()
+            && (target.connections.is_empty() || is_announcing_failure(target))
+            && !old.is_some_and(is_announcing_failure)
         {
             self.fail(&mut call, cause);
         }
@@ -251,7 +252,7 @@ impl Events {
         for new in &target.connections {
             if call
                 .connection_at(&new.device)
-                .is_some_and(|old| old.state == new.state)
+                .is_some_and(|old| old.state == new.state || old.state == State::Fail)
             {
                 continue;
             }
@@ -403,6 +404,11 @@ impl Events {
 fn route(call: &Call) -> impl Iterator<Item = Element> {
     let redirection = Element::new("notSpecified").inside(&["lastRedirectionDevice"]);
     call.parties().into_iter().chain([redirection])
+}
+
+/// True while the caller hears why the call failed. Failed is reported when that begins.
+fn is_announcing_failure(call: &Call) -> bool {
+    call.source.row.ending.is_some() && !call.source.row.is_over()
 }
 
 /// Changes, adds or removes a connection, and returns the devices that observe it.

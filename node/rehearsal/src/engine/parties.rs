@@ -213,7 +213,10 @@ impl<'r> LiveCall<'r> {
                 .get(&ivr.sound)
                 .copied()
                 .unwrap_or(ANNOUNCEMENT_MS);
-        let is_question = matches!(expects, ExpectedInput::Key | ExpectedInput::Digits(_));
+        let is_question = matches!(
+            expects,
+            ExpectedInput::Key | ExpectedInput::Digits(_) | ExpectedInput::DirectDial(_)
+        );
         let answer = match (take_dtmf(&mut self.dtmf_left, &expects), caller.unqueued_ms) {
             (Some(answer), _) => answer,
             (None, Some(length)) if is_question || ivr.bot.is_some() => {

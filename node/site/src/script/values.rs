@@ -40,6 +40,8 @@ pub(crate) fn variables_set<'s>(site: &'s Site, step: &'s FlowStep) -> Vec<&'s s
         FlowStep::Record(step) => vec![step.into.as_str()],
         FlowStep::Play(_)
         | FlowStep::Assign(_)
+        | FlowStep::Directory(_)
+        | FlowStep::GoVariable(_)
         | FlowStep::When { .. }
         | FlowStep::During { .. }
         | FlowStep::Go(_) => Vec::new(),
@@ -53,6 +55,7 @@ pub(super) fn variables_used(step: &FlowStep) -> Vec<&str> {
         FlowStep::Assign(Attribute::Customer(text) | Attribute::Sms(_, text)) => {
             placeholders(text).flatten().collect()
         }
+        FlowStep::GoVariable(step) => placeholders(&step.template).flatten().collect(),
         FlowStep::LookUp(step) => placeholders(&step.key).flatten().collect(),
         FlowStep::Ask(ask) => match &ask.digits {
             DigitRule::Checked(check) => {
@@ -64,6 +67,7 @@ pub(super) fn variables_used(step: &FlowStep) -> Vec<&str> {
         },
         FlowStep::Play(_)
         | FlowStep::Record(_)
+        | FlowStep::Directory(_)
         | FlowStep::Bot(_)
         | FlowStep::During { .. }
         | FlowStep::Set { .. }

@@ -7,15 +7,17 @@
 use std::sync::Arc;
 
 use strowger_core::ids::BlobId;
+use strowger_core::ivr::speech::{Announcement, Language};
 use strowger_core::ivr::text::{SpokenPart, SpokenText};
 use strowger_core::ivr::value::{ValueKind, format_for_tts};
 use strowger_core::site::Site;
 use strowger_media::Clip;
 use strowger_platform::fault::code;
-use tracing::warn;
+use tracing::{debug, warn};
 
 use super::{TtsEngine, Utterance};
 use crate::limits;
+use crate::prompt_pack::Phrase;
 use crate::sounds::AudioCache;
 use crate::system_prompts::{NOT_SPOKEN, SystemPrompts, custom_value_prompts, value_prompts};
 
@@ -45,12 +47,44 @@ impl TtsRenderer<'_> {
                     Some(clip) => samples.extend_from_slice(clip.pcm()),
                     None => warn!(sound = %id, "TTS prompt segment missing on this node"),
                 },
+                SpokenPart::Announcement(language, announcement) => {
+                    samples.extend(self.announce(*language, announcement))
+                }
+                SpokenPart::Name { name, spelling } => {
+                    samples.extend(self.say_name(text, name, spelling).await)
+                }
                 SpokenPart::Value(kind, value) => {
                     samples.extend(self.say(text, (*kind, value.as_str())).await);
                 }
             }
         }
         Clip::from_pcm(samples)
+    }
+
+    fn announce(&self, language: Language, announcement: &Announcement) -> Vec<i16> {
+        let phrase = Phrase::Announcement(announcement);
+        if !matches!(language, Language::Pack(_)) {
+            return self.speech.render_phrase(language, phrase);
+        }
+        let pack = self.site.own_words.get(&language.code());
+        pack.and_then(|pack| phrase.render(pack, self.sounds, self.speech))
+            .unwrap_or_else(|| self.speech.render_phrase(Language::En, phrase))
+    }
+
+    /// Speaks a name, or spells it with recorded letters if there is no working TTS engine.
+    async fn say_name(&self, text: &SpokenText, name: &str, spelling: &str) -> Vec<i16> {
+        let utterance = Utterance::new(text.voice.as_deref(), name);
+        match self
+            .voices
+            .synthesize_and_share(&utterance, limits::VALUE_SPOKEN)
+            .await
+        {
+            Ok(clip) => clip.pcm().to_vec(),
+            Err(why) => {
+                debug!(%why, "TTS failed for a name; spelling it instead");
+                self.say(text, (ValueKind::Digits, spelling)).await
+            }
+        }
     }
 
     /// A value in samples.

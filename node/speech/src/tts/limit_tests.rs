@@ -266,3 +266,20 @@ async fn sounds_beyond_the_memory_are_spoken_anew() {
     }
     assert_eq!(bench.lines("said"), ["One", "Two", "Three", "Two"]);
 }
+
+#[tokio::test]
+async fn directory_name_is_spelled_without_a_working_engine() {
+    let (bench, speech) = (bench("exit 1", usize::MAX), SystemPrompts::load());
+    let text = SpokenText {
+        parts: vec![SpokenPart::Name {
+            name: "Zoë".to_owned(),
+            spelling: "zoe".to_owned(),
+        }],
+        ..name("", Some(Language::En), None)
+    };
+    let heard = bench.hears(&speech, Site::default(), &text).await;
+    assert!(!heard.is_empty());
+    assert_eq!(heard, speech.render_words(Language::En, &["z", "o", "e"]));
+    let spoken = bench.knows("Zoë");
+    assert_eq!(bench.hears(&speech, Site::default(), &text).await, spoken);
+}

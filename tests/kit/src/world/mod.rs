@@ -109,6 +109,8 @@ pub struct World {
     pub keeps_invites: bool,
     /// The announcement to agents goes on until a test ends it.
     pub whispers_last: bool,
+    /// What each answered leg was hearing when the exchange sent its BYE.
+    pub heard_before_bye: BTreeMap<LegId, Audio>,
 }
 
 impl Default for World {
@@ -143,6 +145,7 @@ impl World {
             assigned: 0,
             keeps_invites: true,
             whispers_last: false,
+            heard_before_bye: BTreeMap::new(),
         }
     }
 
@@ -651,6 +654,11 @@ impl World {
     ) {
         let phones = &self.phones;
         let seen = self.seen.entry(call).or_default();
+        if let Effect::End(leg, _) = effect
+            && let Some(own) = seen.legs.get(leg).filter(|own| own.phase == LegPhase::Up)
+        {
+            self.heard_before_bye.insert(*leg, own.audio.clone());
+        }
         let mut phase = |leg: LegId, phase: LegPhase| {
             seen.legs.entry(leg).or_default().phase = phase;
         };

@@ -71,7 +71,7 @@ impl State {
                 return;
             }
             // The row is full of legs that are still to end.
-            self.clear_call(call, (Disposition::Failed, Cause::CONGESTION));
+            self.announce_failure(call, (Disposition::Failed, Cause::CONGESTION));
             return;
         };
         if let Some(visit) = self.queue_entry_mut(call) {

@@ -57,7 +57,7 @@ impl State {
         ));
         self.release_transferor(id);
         if let Some(ending) = self.enter_ivr(id, script) {
-            self.clear_call(id, ending);
+            self.fail_call(id, ending);
         }
         true
     }

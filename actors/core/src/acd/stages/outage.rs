@@ -109,7 +109,7 @@ impl State {
         if let Some(ending) =
             destination.and_then(|destination| self.route_call(id, destination, None))
         {
-            self.clear_call(id, ending);
+            self.fail_call(id, ending);
         }
     }
 

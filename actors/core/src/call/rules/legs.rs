@@ -62,6 +62,8 @@ impl CallRow {
             recording: Recording::default(),
             menus: Vec::new(),
             prompts: 0,
+            return_path: Vec::new(),
+            returned_at: TimeMs::default(),
             survey: None,
             data: CallData {
                 variables: arrived.data,

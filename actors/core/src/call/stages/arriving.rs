@@ -95,7 +95,7 @@ impl State {
         };
         let queue = (call.tenant.clone(), to.queue.clone());
         if self.queue_spec(&queue).is_none() {
-            return self.clear_call(id, (Disposition::Rejected, Cause::REMOVED));
+            return self.fail_call(id, (Disposition::Rejected, Cause::REMOVED));
         }
         self.arrive_in_queue(id, queue.1, to.greeting, to.music);
         if let Some(call) = self.calls.get_mut(&id) {

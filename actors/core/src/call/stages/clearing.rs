@@ -53,6 +53,21 @@ impl StageHandler for Clearing {
     fn on_deadline(&self, _state: &mut State, _call: CallId) {}
 }
 
+impl CallRow {
+    /// The result for the CDR. A caller who is cleared out of a queue has abandoned it, whichever rule did it.
+    pub(crate) fn recorded_ending(&self, ending: (Disposition, Cause)) -> (Disposition, Cause) {
+        match ending.0 {
+            Disposition::Rejected | Disposition::Failed | Disposition::NoAnswer
+                if self.is_waiting() =>
+            {
+                (Disposition::Abandoned, ending.1)
+            }
+            Disposition::Answered if self.is_failed_bot_call() => (Disposition::Failed, ending.1),
+            _ => ending,
+        }
+    }
+}
+
 impl State {
     /// Ends a call: every live leg is to end, the queue is left, the outcome is fixed.
     pub(crate) fn clear_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
@@ -67,16 +82,7 @@ impl State {
         if call.stage == Stage::Clearing {
             return;
         }
-        // A caller who is cleared out of a queue has left it unanswered, whichever rule did it.
-        let ending = match ending.0 {
-            Disposition::Rejected | Disposition::Failed | Disposition::NoAnswer
-                if call.is_waiting() =>
-            {
-                (Disposition::Abandoned, ending.1)
-            }
-            Disposition::Answered if call.is_failed_bot_call() => (Disposition::Failed, ending.1),
-            _ => ending,
-        };
+        let ending = call.recorded_ending(ending);
         self.report_unanswered_call(id, ending);
         if ending.0 == Disposition::Answered {
             // The caller may have left while the agent still heard the announcement.

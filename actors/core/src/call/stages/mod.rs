@@ -11,6 +11,7 @@ pub(crate) mod bridged;
 pub(crate) mod clearing;
 pub(crate) mod connect;
 pub(crate) mod error_tone;
+pub(crate) mod failure;
 pub(crate) mod missing_audio;
 pub(crate) mod playback;
 pub(crate) mod ringing;

@@ -170,11 +170,11 @@ impl State {
             .clone()
             .map(|extension| (call.tenant.clone(), extension));
         if self.comes_too_late(call) {
-            self.clear_call(id, (Disposition::Rejected, Cause::CLOSED));
+            self.fail_call(id, (Disposition::Rejected, Cause::CLOSED));
         } else if station.is_some_and(|station| !self.is_below_outbound_limit(&station)) {
-            self.clear_call(id, (Disposition::Rejected, Cause::CALLS_OUT));
+            self.fail_call(id, (Disposition::Rejected, Cause::CALLS_OUT));
         } else if self.dial_out(id, None).is_err() {
-            self.clear_call(id, (Disposition::Failed, Cause::CONGESTION));
+            self.fail_call(id, (Disposition::Failed, Cause::CONGESTION));
         }
     }
 

@@ -117,6 +117,22 @@ impl State {
         }
     }
 
+    /// Handles the ending that routing returned. A caller who chose the target in a menu returns there; any other
+    /// call ends, after an announcement if it was answered.
+    pub(crate) fn fail_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
+        if ending.0 == Disposition::Answered {
+            // The site hangs up on purpose.
+            return self.clear_call(id, ending);
+        }
+        if let Some((menu, before)) = self.prepare_menu_return(id)
+            && self.enter_ivr(id, menu).is_none()
+        {
+            self.explain_menu_return(id, before, ending);
+        } else {
+            self.announce_failure(id, ending);
+        }
+    }
+
     /// A call has just entered a queue: notes the estimated wait, and sends the caller on when the
     /// queue takes nobody.
     fn settle_in(&mut self, id: CallId) {
@@ -144,7 +160,7 @@ impl State {
                 return self.overflow_call(id, &target, ExitCause::Full);
             }
             None if !has_room => {
-                return self.clear_call(id, (Disposition::Rejected, Cause::CONGESTION));
+                return self.fail_call(id, (Disposition::Rejected, Cause::CONGESTION));
             }
             Some(_) | None => {}
         }
@@ -187,7 +203,7 @@ impl State {
         ];
         self.event("call.overflowed", id, fields);
         if rounds > limits::EXITS_PER_CALL {
-            return self.clear_call(id, (Disposition::Overflowed, Cause::CONGESTION));
+            return self.fail_call(id, (Disposition::Overflowed, Cause::CONGESTION));
         }
         if let Target::Queue(name) = target {
             // The turn there is that of the arrival.
@@ -197,7 +213,7 @@ impl State {
             call.visit = None;
         }
         if let Some((_, cause)) = self.route_to_target(id, target) {
-            self.clear_call(id, (Disposition::Overflowed, cause));
+            self.fail_call(id, (Disposition::Overflowed, cause));
         }
     }
 
@@ -318,10 +334,15 @@ impl State {
     }
 
     /// Takes a call into the mailbox of an extension that such calls do not reach. False if it has none.
-    fn reach_mailbox(&mut self, id: CallId, key: &TenantKey<Extension>, when: ForwardWhen) -> bool {
+    pub(crate) fn reach_mailbox(
+        &mut self,
+        id: CallId,
+        key: &TenantKey<Extension>,
+        when: ForwardWhen,
+    ) -> bool {
         // A party that was passed on comes back to the one that did so, who may only have wanted to ask.
         let call = self.calls.get(&id);
-        let comes_back = call.is_some_and(CallRow::is_transferring);
+        let comes_back = call.is_some_and(|call| self.recalls_before_voicemail(call));
         let is_meant = when != ForwardWhen::Always && self.has_mailbox(key);
         if !is_meant || comes_back || !self.can_enter_ivr(id) {
             return false;
@@ -527,7 +548,7 @@ impl State {
         if may_return && ending.0 != Disposition::Answered {
             return Some(ending);
         }
-        self.clear_call(id, ending);
+        self.fail_call(id, ending);
         None
     }
 
@@ -559,6 +580,12 @@ impl State {
         let call = self.calls.get(&id)?;
         let caller = lookup_number(self.served_party(call))
             .filter(|_| !failed_verification(&call.data.variables));
+        let station = self.served_party(call).extension;
+        let client = call
+            .client
+            .clone()
+            .or_else(|| site.extensions.get(&station?)?.client.clone())
+            .filter(|_| self.has_level(3));
         // Earlier input must not count as survey answers.
         let data = if call.is_in_survey() {
             Variables::new()
@@ -568,7 +595,7 @@ impl State {
         let is_open = |hours: &HoursName| self.is_open(&tenant, hours);
         let (run, next) = ScriptRun::begin(
             script,
-            (heard, caller),
+            (heard, caller, client),
             data,
             self.canary_choices(id),
             &site,
@@ -634,9 +661,9 @@ impl State {
                 None
             }
             (IvrAction::Leaves(target), _) => self.route_to_target(id, &target),
-            (IvrAction::Ends, _) if is_up => Some((Disposition::Answered, Cause::NORMAL)),
+            (IvrAction::Ends, _) if is_up => self.end_ivr(id, &run),
             // Nothing was played, so the caller was not answered.
-            (IvrAction::Ends, _) => Some((Disposition::Rejected, Cause::CLOSED)),
+            (IvrAction::Ends, _) => run.failure.or(Some((Disposition::Rejected, Cause::CLOSED))),
             (
                 IvrAction::Gone
                 | IvrAction::Hears
@@ -823,7 +850,7 @@ impl State {
             .and_then(|site| site.queues.get(&queue))
             .map(|spec| spec.music)
         else {
-            return self.clear_call(id, (Disposition::Overflowed, Cause::UNKNOWN_NUMBER));
+            return self.fail_call(id, (Disposition::Overflowed, Cause::UNKNOWN_NUMBER));
         };
         let entry = Entry {
             greeting: call.greeting,

@@ -437,7 +437,7 @@ impl State {
             .flat_map(|(_, places)| places.values().copied())
             .collect();
         for call in stranded {
-            self.clear_call(call, (Disposition::Rejected, Cause::REMOVED));
+            self.announce_failure(call, (Disposition::Rejected, Cause::REMOVED));
         }
     }
 

@@ -6,6 +6,7 @@
 
 use std::collections::VecDeque;
 
+use super::direct_dial::DirectDial;
 use super::secure_dtmf::SecretDigits;
 use super::{ExpectedInput, MenuAnswer};
 use crate::ivr::speech::DtmfDigit;
@@ -136,6 +137,7 @@ impl DigitCollector {
             Some(ExpectedInput::Secret(asked)) => {
                 self.type_digit(key, asked.check.most, Use::Secret)
             }
+            Some(ExpectedInput::DirectDial(dial)) => self.dial_digit(key.as_char(), dial),
             Some(ExpectedInput::Outdated) => {
                 self.type_digit(key, limits::ANSWER_DIGITS, Use::Code(NO_CODE))
             }
@@ -167,6 +169,9 @@ impl DigitCollector {
     /// its answer.
     pub fn on_timeout(&mut self, expects: &ExpectedInput) -> Option<CollectedInput> {
         let (most, used) = match expects {
+            ExpectedInput::DirectDial(dial) => {
+                return (!self.is_done).then(|| self.complete_dialling(dial));
+            }
             ExpectedInput::Digits(most) => (*most, Use::Value),
             ExpectedInput::Code(code) => (code.len(), Use::Code(code)),
             ExpectedInput::Secret(asked) => (asked.check.most, Use::Secret),
@@ -180,6 +185,47 @@ impl DigitCollector {
             | ExpectedInput::LookUp => (limits::ANSWER_DIGITS, Use::Code(NO_CODE)),
         };
         (!self.is_done).then(|| self.complete(most, used))
+    }
+
+    /// The direct-dial digits so far. After a failover, the caller may have continued or started again.
+    pub fn dialled(&self, dial: &DirectDial) -> String {
+        let continued = format!("{}{}", self.kept, self.digits);
+        let has_continued = self.digits.is_empty()
+            || dial.is_extension(&continued) && !dial.is_extension(&self.digits);
+        if has_continued {
+            continued
+        } else {
+            self.digits.clone()
+        }
+    }
+
+    fn dial_digit(&mut self, key: char, dial: &DirectDial) -> Option<CollectedInput> {
+        if key.is_ascii_digit() {
+            self.digits.push(key);
+            let may_continue =
+                !self.kept.is_empty() && dial.is_prefix(&format!("{}{}", self.kept, self.digits));
+            if may_continue || !dial.is_complete(&self.digits) {
+                return None;
+            }
+            self.is_full = dial.is_extension(&self.digits);
+        } else if self.digits.is_empty() && (self.kept.is_empty() || key != COMPLETE) {
+            self.digits.push(key);
+        } else if key != COMPLETE {
+            return None;
+        }
+        Some(self.complete_dialling(dial))
+    }
+
+    fn complete_dialling(&mut self, dial: &DirectDial) -> CollectedInput {
+        let digits = self.dialled(dial);
+        self.digits.clear();
+        self.kept.clear();
+        let (answer, type_ahead) = dial.interpret(&digits);
+        for key in type_ahead.chars().rev().filter_map(DtmfDigit::parse) {
+            self.early.push_front(key);
+        }
+        self.early.truncate(limits::EARLY_KEYS);
+        self.done(answer)
     }
 
     fn keep(&mut self, key: DtmfDigit) {

@@ -71,7 +71,7 @@ impl State {
                 [("bot", Value::from(bot)), ("outcome", outcome.into())],
             );
             let ending = self.advance_ivr(id, run, next)?;
-            self.clear_call(id, ending);
+            self.fail_call(id, ending);
         } else {
             self.attach_flow_data(id, &mut run);
             self.mark_canaries(id, &mut run);
@@ -122,7 +122,7 @@ impl State {
             .last_mut()?
             .status = status;
         if let Some(ending) = self.advance_ivr(id, run, IvrAction::Leaves(target)) {
-            self.clear_call(id, ending);
+            self.fail_call(id, ending);
         }
         Some(Ok(()))
     }

@@ -21,6 +21,9 @@ use crate::time::TimeMs;
 use crate::voicemail::mailbox::MailboxAudio;
 use crate::voicemail::prompts::VoicemailPrompt;
 
+/// The `sound` of a step without a prompt from the site.
+const NO_AUDIO: BlobId = BlobId([0; 32]);
+
 impl StageHandler for Ivr {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Menu
@@ -56,7 +59,7 @@ impl StageHandler for Ivr {
     }
 
     fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)> {
-        Some(unanswered_ending(cause))
+        Some(self.run.failure.unwrap_or(unanswered_ending(cause)))
     }
 
     fn on_deadline(&self, _state: &mut State, _call: CallId) {}
@@ -71,10 +74,10 @@ impl Ivr {
         site: &Site,
     ) -> Option<Self> {
         let (prompt, wait_ms, asks) = match next {
-            IvrAction::Hears => {
-                let (prompt, wait_ms) = run.current_prompt(site)?;
-                (Some(prompt), wait_ms, None)
-            }
+            IvrAction::Hears => match run.current_prompt(site) {
+                Some((prompt, wait_ms)) => (Some(prompt), wait_ms, None),
+                None => (None, run.directory_step(site)?.wait_ms, None),
+            },
             IvrAction::LooksUp => (None, 0, Some(run.pending_lookup(site)?)),
             IvrAction::Speaks if run.take == RecordPhase::Speaks => {
                 (None, run.record_step(site)?.longest_ms, None)
@@ -84,9 +87,11 @@ impl Ivr {
         };
         Some(Self {
             run: run.clone(),
-            sound: prompt.map_or(BlobId([0; 32]), |prompt| prompt.sound),
+            sound: prompt.map_or(NO_AUDIO, |prompt| prompt.sound),
             wait_ms,
-            text: prompt.and_then(|prompt| prompt.tts_text(&run.values)),
+            text: run
+                .composed_prompt(site)
+                .filter(|_| *next == IvrAction::Hears),
             asks,
             typed: String::new(),
             spoken,
@@ -102,6 +107,9 @@ impl Ivr {
         if let Some(spoken) = &self.spoken {
             let step = self.run.record_step(site);
             return step.is_some_and(|step| spoken.is_for_step(step));
+        }
+        if self.run.directory_step(site).is_some() {
+            return self.sound == NO_AUDIO;
         }
         let heard = self.run.current_prompt(site);
         heard.is_some_and(|(prompt, _)| prompt.sound == self.sound)
@@ -220,6 +228,7 @@ impl State {
         };
         if let Some(keys) = chosen {
             self.record_menu_choice(id, keys);
+            self.remember_menu(id, &run);
         }
         if let Some(look_up) = asked {
             let outcome = match answer {
@@ -238,7 +247,7 @@ impl State {
             self.event("call.looked_up", id, fields);
         }
         if let Some(ending) = self.advance_ivr(id, run, next) {
-            self.clear_call(id, ending);
+            self.fail_call(id, ending);
         }
     }
 
@@ -367,7 +376,7 @@ impl State {
         let mut run = guided.run;
         let next = self.finish_record_step(id, &mut run, taken);
         if let Some(ending) = self.advance_ivr(id, run, next) {
-            self.clear_call(id, ending);
+            self.fail_call(id, ending);
         }
     }
 }

@@ -127,7 +127,7 @@ impl State {
 
     pub(crate) fn enter_campaign_flow(&mut self, id: CallId, flow: FlowName) {
         if let Some(ending) = self.enter_ivr(id, Script::Flow(flow)) {
-            self.clear_call(id, ending);
+            self.fail_call(id, ending);
         }
     }
 

@@ -210,7 +210,9 @@ impl State {
             return false;
         };
         let is_there = |leg: &LegRow| match &leg.role {
-            LegRole::Extension(own) => own == extension,
+            LegRole::Extension(own) => {
+                own == extension && (leg.is_live() || leg.started_at >= call.returned_at)
+            }
             _ => leg.is_live() && self.party_at(call, leg).extension.as_ref() == Some(extension),
         };
         let mut forwarders = forwarded.forwarders().into_iter();

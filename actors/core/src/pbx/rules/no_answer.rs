@@ -45,8 +45,9 @@ impl State {
         let row = self.forwarding.get(&key);
         let forwards = row.is_some_and(|row| row.target_for(ForwardWhen::Unreachable).is_some());
         // A party that was passed on comes back instead, and agents leave no messages.
-        let takes_message =
-            self.has_mailbox(&key) && !call.is_transferring() && self.can_enter_ivr(call.id);
+        let takes_message = self.has_mailbox(&key)
+            && !self.recalls_before_voicemail(call)
+            && self.can_enter_ivr(call.id);
         call.may_forward() && !is_forwarded_by(call, extension) && (forwards || takes_message)
     }
 

@@ -4,15 +4,15 @@
 //!
 //! A transfer leads where the party that asks for it may dial. If nobody answers, the party passed
 //! on comes back to the one that asked: on the line, or by ringing there again. If that fails too, a
-//! caller from a queue returns to that queue; any other call ends. A caller whose agent's phone has
-//! died returns to the queue as well, and so may a caller who is forgotten on hold (`hold`).
+//! caller from a queue returns to that queue; any other gets voicemail or an announcement. A caller whose
+//! agent's phone has died returns to the queue as well, and so may a caller who is forgotten on hold (`hold`).
 
 use crate::call::rules::join::OtherLeg;
 use crate::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow, SkippedAgent};
 use crate::ids::{AgentId, CallId, LegId, QueueName};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::pbx::transfer::{Talk, Transfer, TransferProgress, TransferReport};
+use crate::pbx::transfer::{FailedTransfer, Talk, Transfer, TransferProgress, TransferReport};
 use crate::state::{Deadline, State};
 use crate::time::TimeMs;
 
@@ -120,7 +120,9 @@ impl CallRow {
         let last = self.transfers.last();
         let passed_on = last.map_or(TimeMs::default(), |last| last.since);
         let added = self.conference().map(|one| one.rings_since);
-        passed_on.max(added.unwrap_or_default())
+        passed_on
+            .max(added.unwrap_or_default())
+            .max(self.returned_at)
     }
 
     /// The last talk of an agent who is in this call, or has passed its caller on.
@@ -171,6 +173,15 @@ impl CallRow {
 }
 
 impl State {
+    /// True if a failure of the ringing target recalls the transferor instead of reaching voicemail.
+    pub(crate) fn recalls_before_voicemail(&self, call: &CallRow) -> bool {
+        let prefers_voicemail = self
+            .site(&call.tenant)
+            .is_some_and(|site| site.failed_transfer == FailedTransfer::Voicemail);
+        let is_blind = !call.is_recalling() && call.consulting_leg().is_none();
+        call.is_transferring() && !(prefers_voicemail && is_blind)
+    }
+
     /// The last transfer of a call.
     pub(crate) fn last_transfer(&mut self, id: CallId) -> Option<&mut Transfer> {
         self.calls.get_mut(&id)?.transfers.last_mut()
@@ -284,6 +295,7 @@ impl State {
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
+        call.return_path.clear();
         let talks_on = |leg: &LegRow| matches!(leg.role, LegRole::Agent(_));
         if call.caller().is_some_and(talks_on) {
             call.talk_ended_at = None;

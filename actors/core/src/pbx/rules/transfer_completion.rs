@@ -9,10 +9,11 @@ use crate::call::{
     CallRow, Caller, Cause, DesiredLegState, Disposition, ForwardInfo, ForwardReason, LegRole,
     LegRow,
 };
-use crate::ids::{AgentId, CallId, LegId, QueueName};
+use crate::ids::{AgentId, CallId, Extension, LegId, QueueName};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::pbx::dial_plan::{Destination, route};
+use crate::pbx::forwarding::ForwardWhen;
 use crate::pbx::transfer::{Transfer, TransferProgress};
 use crate::site::Site;
 use crate::state::{Deadline, State};
@@ -305,20 +306,54 @@ impl State {
                 let call = self.calls.get(&id);
                 let was_parked = call.is_some_and(|call| self.recalled_from_slot(call).is_some());
                 self.set_transfer_progress(id, TransferProgress::Over(cause));
-                let queue = talk.and_then(|talk| talk.queue);
+                let tenant = self.calls.get(&id).map(|call| &call.tenant);
+                let site = tenant.and_then(|tenant| self.site(tenant));
+                let queue = talk.and_then(|talk| talk.queue).filter(|queue| {
+                    !self.has_level(3) || site.is_some_and(|site| site.queues.contains_key(queue))
+                });
                 let goes_on = queue.is_some();
                 if let Some(queue) = queue {
                     self.enter_other_queue(id, queue);
                 }
-                goes_on || was_parked && self.park_again(id)
+                goes_on || was_parked && self.park_again(id) || self.recall_failed(id, cause)
             }
         }
+    }
+
+    /// Neither the target nor the transferor answered: the caller gets the mailbox of either, or an announcement.
+    /// False below feature level 3.
+    fn recall_failed(&mut self, id: CallId, cause: Cause) -> bool {
+        let call = self.calls.get(&id).filter(|_| self.has_level(3));
+        let Some((call, transfer)) = call.and_then(|call| Some((call, call.transfers.last()?)))
+        else {
+            return false;
+        };
+        let (tenant, caller) = (call.tenant.clone(), self.served_party(call).extension);
+        let transferor = Extension::from(transfer.by.as_str());
+        let mut owners = Vec::new();
+        if let Destination::Extension(target) = self.route_forward(id, &transferor, &transfer.to) {
+            let when = if cause == Cause::BUSY {
+                ForwardWhen::Busy
+            } else {
+                ForwardWhen::NoAnswer
+            };
+            owners.push((target, when));
+        }
+        owners.push((transferor, ForwardWhen::NoAnswer));
+        let has_voicemail = owners.into_iter().any(|(owner, when)| {
+            caller.as_ref() != Some(&owner)
+                && self.reach_mailbox(id, &(tenant.clone(), owner), when)
+        });
+        if !has_voicemail {
+            self.announce_failure(id, (Disposition::NoAnswer, cause));
+        }
+        true
     }
 
     /// Nobody answers a call that rings. It ends, unless its party was passed on and comes back.
     pub(crate) fn end_or_recall(&mut self, id: CallId, ending: (Disposition, Cause)) {
         if !self.recall_transfer(id, ending.1) {
-            self.clear_call(id, ending);
+            self.fail_call(id, ending);
         }
     }
 }

@@ -112,7 +112,7 @@ impl State {
         self.restart_ring_timeout(id);
         self.task_offer_answered(id);
         if let Some(ending) = self.dial_destination(id, wish.called) {
-            self.clear_call(id, ending);
+            self.fail_call(id, ending);
         }
     }
 }

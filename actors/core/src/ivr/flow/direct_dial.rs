@@ -1,0 +1,196 @@
+//! Direct dial: callers dial an extension at a prompt that otherwise takes one digit or none.
+//!
+//! The call's owner tells options from extensions with [`DirectDial`]; `apply` validates the extension again.
+
+use std::collections::BTreeSet;
+
+use super::{IsOpen, IvrAction, IvrTransition, MenuAnswer, Present, ScriptRun};
+use crate::ids::Extension;
+use crate::ivr::speech::{Announcement, DtmfDigit};
+use crate::limits;
+use crate::site::{AttendantSpec, FlowStep, IvrTarget, Script, Site, Target};
+
+/// What a caller can dial at a prompt with direct dial.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DirectDial {
+    extensions: BTreeSet<String>,
+    prompt: DialPrompt,
+    /// The inter-digit timeout.
+    pub timeout_ms: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum DialPrompt {
+    /// A menu's options, and those that lead to another menu or flow.
+    Menu { options: String, submenus: String },
+    /// A flow's one-digit question.
+    Question,
+    /// A flow's `play` or `say` step.
+    Playback,
+}
+
+impl DirectDial {
+    /// True if an extension starts with these digits.
+    pub fn is_prefix(&self, digits: &str) -> bool {
+        self.extensions
+            .iter()
+            .any(|number| number.starts_with(digits))
+    }
+
+    /// True if the caller may dial this extension.
+    pub fn is_extension(&self, digits: &str) -> bool {
+        self.extensions.contains(digits)
+    }
+
+    /// True if the input needs no timeout. An unknown number does, or its remaining digits would select options.
+    pub(super) fn is_complete(&self, digits: &str) -> bool {
+        let mut longer = self
+            .extensions
+            .iter()
+            .filter(|number| number.len() > digits.len());
+        if longer.any(|number| number.starts_with(digits)) {
+            return false;
+        }
+        let is_overlong = self
+            .extensions
+            .iter()
+            .all(|number| number.len() < digits.len());
+        self.is_option(digits)
+            || self.is_extension(digits)
+            || is_overlong && self.is_type_ahead(digits)
+            || digits.len() >= limits::ANSWER_DIGITS
+    }
+
+    /// Splits complete input into the answer and the type-ahead for the next prompt.
+    pub fn interpret<'d>(&self, digits: &'d str) -> (MenuAnswer, &'d str) {
+        let mut rest = digits.chars();
+        let Some(first) = rest.next().and_then(DtmfDigit::parse) else {
+            return (MenuAnswer::Silence, "");
+        };
+        let is_single = digits.len() == 1 && !self.is_extension(digits);
+        match self.prompt {
+            DialPrompt::Menu { .. }
+                if is_single || self.is_option(digits) || self.is_type_ahead(digits) =>
+            {
+                (MenuAnswer::Key(first), rest.as_str())
+            }
+            DialPrompt::Question if !first.as_char().is_ascii_digit() => (MenuAnswer::Silence, ""),
+            DialPrompt::Playback if is_single => (MenuAnswer::Silence, digits),
+            DialPrompt::Menu { .. } | DialPrompt::Question | DialPrompt::Playback => {
+                (MenuAnswer::Digits(digits.to_owned()), "")
+            }
+        }
+    }
+
+    fn is_option(&self, digits: &str) -> bool {
+        digits.len() == 1
+            && match &self.prompt {
+                DialPrompt::Menu { options, .. } => options.contains(digits),
+                DialPrompt::Question => true,
+                DialPrompt::Playback => false,
+            }
+    }
+
+    /// Input with the length of an extension counts as a misdialled one instead.
+    fn is_type_ahead(&self, digits: &str) -> bool {
+        let DialPrompt::Menu { submenus, .. } = &self.prompt else {
+            return false;
+        };
+        let resembles =
+            |number: &String| number.len() == digits.len() && number.get(..1) == digits.get(..1);
+        digits.starts_with(|first: char| submenus.contains(first))
+            && !self.extensions.iter().any(resembles)
+    }
+}
+
+impl IvrTransition {
+    pub(super) fn for_extension(extension: Extension) -> Self {
+        Self {
+            chosen: Some(extension.to_string()),
+            next: IvrAction::Leaves(Target::Extension(extension)),
+        }
+    }
+}
+
+impl ScriptRun {
+    /// The settings of the menu or flow, if the current prompt has direct dial.
+    fn direct_dial_spec<'s>(&self, site: &'s Site) -> Option<&'s AttendantSpec> {
+        match &self.script {
+            Script::Menu(name) => {
+                Some(&site.menus.get(name)?.attendant).filter(|spec| spec.direct_dial)
+            }
+            Script::Flow(name) => {
+                let flow = site.flows.get(name)?;
+                flow.has_direct_dial_at(self.step)
+                    .then_some(&flow.attendant)
+            }
+            Script::Mailbox(_) | Script::Fax(_) => None,
+        }
+    }
+
+    /// The time to start dialling after a `play` step, unless another one follows.
+    pub(super) fn direct_dial_wait_ms(&self, site: &Site) -> u64 {
+        match (
+            self.direct_dial_spec(site),
+            self.flow_steps(site).get(self.step + 1),
+        ) {
+            (None, _) | (_, Some(FlowStep::Play(_))) => 0,
+            (Some(spec), _) => spec.digit_timeout_ms,
+        }
+    }
+
+    pub(super) fn direct_dial(&self, site: &Site) -> Option<DirectDial> {
+        let timeout_ms = self.direct_dial_spec(site)?.digit_timeout_ms;
+        let prompt = match self.present(site)? {
+            Present::Menu(menu) => {
+                let submenus = menu.keys.iter().filter(|(_, way)| matches!(way, IvrTarget::To(Target::Script(script)) if script.is_ivr()));
+                DialPrompt::Menu {
+                    options: menu.keys.keys().map(|key| key.as_char()).collect(),
+                    submenus: submenus.map(|(key, _)| key.as_char()).collect(),
+                }
+            }
+            Present::Step(FlowStep::Ask(_)) => DialPrompt::Question,
+            Present::Step(_) => DialPrompt::Playback,
+        };
+        let dialable = site
+            .extensions
+            .iter()
+            .filter(|(_, spec)| spec.is_dialable_for(self.client.as_ref()));
+        Some(DirectDial {
+            extensions: dialable.map(|(number, _)| number.to_string()).collect(),
+            prompt,
+            timeout_ms,
+        })
+    }
+
+    /// `None` if the answer is no attempt to dial an extension.
+    pub(super) fn handle_direct_dial(
+        &mut self,
+        answer: &MenuAnswer,
+        (site, is_open): (&Site, IsOpen<'_>),
+    ) -> Option<IvrTransition> {
+        self.direct_dial_spec(site)?;
+        let MenuAnswer::Digits(digits) = answer else {
+            return None;
+        };
+        let retry = match self.present(site)? {
+            Present::Menu(menu) => Some((menu.tries, &menu.otherwise)),
+            Present::Step(FlowStep::Ask(_)) if digits.len() == 1 => return None,
+            Present::Step(FlowStep::Ask(ask)) => Some((ask.tries, &ask.otherwise)),
+            Present::Step(_) => None,
+        };
+        if let Some(extension) = site.dialable_extension(digits, self.client.as_ref()) {
+            return Some(IvrTransition::for_extension(extension));
+        }
+        self.notice = Some(Announcement::InvalidExtension);
+        let next = match retry {
+            Some((tries, otherwise)) => self.fail(tries, otherwise, site, is_open),
+            None if self.failed + 1 >= limits::ANSWER_TRIES => self.pass(site, is_open),
+            None => {
+                self.failed += 1;
+                self.stop(IvrAction::Hears)
+            }
+        };
+        Some(IvrTransition { chosen: None, next })
+    }
+}

@@ -1,0 +1,136 @@
+//! Dial-by-name: the caller spells a name, hears the matches one at a time, and confirms one.
+
+use serde::{Deserialize, Serialize};
+
+use super::{ExpectedInput, IsOpen, IvrAction, IvrTransition, MenuAnswer, Present, ScriptRun};
+use crate::ids::Extension;
+use crate::ivr::keypad::{name_matches, spelling};
+use crate::ivr::speech::Announcement;
+use crate::ivr::text::SpokenPart;
+use crate::ivr::value::ValueKind;
+use crate::limits;
+use crate::site::{DirectoryStep, ExtensionSpec, FlowStep, Site};
+
+const ACCEPT: char = '1';
+const NEXT: char = '*';
+
+/// The match that the caller is offered.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DirectoryMatch {
+    /// The caller's search.
+    pub digits: String,
+    /// The extension. Unlike an index, it stays valid when the site changes.
+    pub extension: Extension,
+}
+
+impl ExtensionSpec {
+    /// The name that dial-by-name searches; `None` if the extension is not listed.
+    pub fn searchable_name(&self) -> Option<&str> {
+        let name = self.directory_name.as_deref().or(self.name.as_deref());
+        name.filter(|_| !self.is_unlisted && !self.no_direct_dial)
+    }
+}
+
+impl ScriptRun {
+    /// The current step, if it is dial-by-name.
+    pub fn directory_step<'s>(&self, site: &'s Site) -> Option<&'s DirectoryStep> {
+        match self.present(site)? {
+            Present::Step(FlowStep::Directory(step)) => Some(step),
+            Present::Step(_) | Present::Menu(_) => None,
+        }
+    }
+
+    /// A search takes any number of letters, so that surplus ones cannot answer the confirmation.
+    pub(super) fn directory_input(&self) -> ExpectedInput {
+        match self.offered {
+            Some(_) => ExpectedInput::Key,
+            None => ExpectedInput::Digits(limits::ANSWER_DIGITS),
+        }
+    }
+
+    pub(super) fn directory_prompt(&self, site: &Site, step: &DirectoryStep) -> Vec<SpokenPart> {
+        let language = site.ivr_language(Some(&self.script));
+        let offer = self.offered.as_ref().and_then(|offered| {
+            let spec = site.extensions.get(&offered.extension)?;
+            let searched = spec.searchable_name()?;
+            Some(vec![
+                SpokenPart::Name {
+                    name: spec.name.as_deref().unwrap_or(searched).to_owned(),
+                    spelling: spelling(searched),
+                },
+                SpokenPart::Value(ValueKind::Digits, offered.extension.to_string()),
+                SpokenPart::Announcement(language, Announcement::DirectoryChoice),
+            ])
+        });
+        offer.unwrap_or_else(|| {
+            vec![SpokenPart::Announcement(
+                language,
+                Announcement::DirectorySearch(step.part),
+            )]
+        })
+    }
+
+    pub(super) fn handle_directory_input(
+        &mut self,
+        step: &DirectoryStep,
+        answer: &MenuAnswer,
+        (site, is_open): (&Site, IsOpen<'_>),
+    ) -> IvrTransition {
+        let is_key =
+            |wanted: char| matches!(answer, MenuAnswer::Key(key) if key.as_char() == wanted);
+        let mut is_new_match = false;
+        if let Some(offered) = self.offered.take() {
+            // The extension may have been removed, unlisted or reassigned meanwhile.
+            let spec = site.extensions.get(&offered.extension);
+            let is_current =
+                spec.is_some_and(|spec| self.is_directory_match(spec, step, &offered.digits));
+            if is_key(NEXT) || !is_current {
+                is_new_match =
+                    self.offer_next_match(site, step, offered.digits, Some(&offered.extension));
+            } else if is_key(ACCEPT) {
+                return IvrTransition::for_extension(offered.extension);
+            } else {
+                self.offered = Some(offered);
+            }
+        } else if let MenuAnswer::Digits(digits) = answer {
+            // 0 and 1 have no letters; callers use them for spaces and punctuation.
+            is_new_match = self.offer_next_match(site, step, digits.replace(['0', '1'], ""), None);
+        }
+        let next = if is_new_match {
+            self.stop(IvrAction::Hears)
+        } else {
+            self.fail(step.tries, &step.otherwise, site, is_open)
+        };
+        IvrTransition { chosen: None, next }
+    }
+
+    fn is_directory_match(&self, spec: &ExtensionSpec, step: &DirectoryStep, digits: &str) -> bool {
+        spec.is_dialable_for(self.client.as_ref())
+            && spec
+                .searchable_name()
+                .is_some_and(|name| name_matches(name, step.part, digits))
+    }
+
+    /// False, with a notice, if no match is left.
+    fn offer_next_match(
+        &mut self,
+        site: &Site,
+        step: &DirectoryStep,
+        digits: String,
+        after: Option<&Extension>,
+    ) -> bool {
+        let found = site.extensions.iter().find(|(extension, spec)| {
+            Some(*extension) > after && self.is_directory_match(spec, step, &digits)
+        });
+        self.offered = found.map(|(extension, _)| DirectoryMatch {
+            digits,
+            extension: extension.clone(),
+        });
+        self.notice = match (found, after) {
+            (Some(_), _) => None,
+            (None, Some(_)) => Some(Announcement::DirectoryNoMore),
+            (None, None) => Some(Announcement::DirectoryNoMatch),
+        };
+        found.is_some()
+    }
+}
