@@ -15,6 +15,7 @@
 #   packaging/setup.sh ami           the AMI clients panoramisk and asterisk-manager; prints their directory
 #   packaging/setup.sh s3            SeaweedFS, an S3-compatible store; prints the path of its program
 #   packaging/setup.sh whisper       whisper.cpp and openai/whisper-tiny; prints their directory
+#   packaging/setup.sh prompts       Piper and openai/whisper-base, for node/sounds; prints their directory
 #   packaging/setup.sh smpp          npm's smpp, a scriptable SMSC; prints the path of its module
 #   packaging/setup.sh kannel        Kannel, an SMS gateway
 #   packaging/setup.sh pipecat       pipecat, a voice bot framework; prints the Python that has it
@@ -558,6 +559,18 @@ whisper)
         "$prefix/venv/bin/pip" install --quiet --no-compile huggingface_hub numpy safetensors >&2
         "$prefix/venv/bin/python" "$root/packaging/whisper_model.py" openai/whisper-tiny "$prefix/tiny.part" >&2
         mv "$prefix/tiny.part" "$prefix/tiny.bin"
+    fi
+    echo "$prefix"
+    ;;
+prompts)
+    prefix=$cache/tools/prompts-1.8.0
+    if [ ! -f "$prefix/base.bin" ]; then
+        need_packages "prompt generation" python3-venv espeak-ng
+        /usr/bin/python3 -m venv "$prefix"
+        "$prefix/bin/pip" install --quiet --no-compile piper-tts==1.8.0 onnxruntime==1.32.0 soxr==1.2.0 \
+            soundfile==0.14.0 pywhispercpp==1.5.1 jiwer==4.0.0 huggingface_hub safetensors >&2
+        "$prefix/bin/python" "$root/packaging/whisper_model.py" openai/whisper-base "$prefix/base.part" >&2
+        mv "$prefix/base.part" "$prefix/base.bin"
     fi
     echo "$prefix"
     ;;

@@ -197,11 +197,25 @@ impl<'t> PromptSet<'t> {
     /// The words that the system prompts need, with their texts.
     ///
     /// # Errors
-    /// A prompt, a number word or a rule for numbers is missing.
+    /// A required prompt, a number word or a rule for numbers is missing.
     pub fn prompt_pack(&self) -> Result<BTreeMap<&'t str, &'t str>, PromptSetError> {
         let mut names = self.rules.vocabulary(NUMBER);
         names.extend(self.rules.vocabulary(COUNT));
         for name in system_prompts::names() {
+            match (system_prompts::optional(name), self.text(name)) {
+                (Some(_), None) => continue,
+                // The stored pack could not tell it from a prompt that falls back to English.
+                (Some(_), Some(OMITTED)) => {
+                    return Err(PromptSetError {
+                        file: "words",
+                        line: 1,
+                        what: format!(
+                            "`{name}` cannot be omitted with `-`: give it a text, or remove its line"
+                        ),
+                    });
+                }
+                _ => {}
+            }
             names.insert(name);
             names.extend(self.rules.vocabulary(&quantity_rules(name)));
         }
@@ -315,6 +329,24 @@ mod tests {
         .expect("valid");
         let error = lexicon.prompt_pack().expect_err("incomplete");
         assert_eq!(error.what, "the prompt pack lacks closed, mail-pin");
+    }
+
+    #[test]
+    fn a_pack_may_lack_optional_prompts() {
+        let german = built_in_files("de").expect("built in");
+        let has_prompt = |line: &str| {
+            let words = german.words.replace("\nnight-on ", &format!("\n{line}\n#"));
+            let lexicon = PromptSet::parse(&PromptSetFiles {
+                words: &words,
+                ..german
+            })?;
+            lexicon
+                .prompt_pack()
+                .map(|pack| pack.contains_key("night-on"))
+        };
+        assert_eq!(has_prompt(""), Ok(false));
+        assert_eq!(has_prompt("night-on Gute Nacht."), Ok(true));
+        assert!(has_prompt("night-on -").is_err());
     }
 
     #[test]

@@ -4,11 +4,15 @@ use strowger_core::ivr::feature_code_result::{ReportPhrase, report_prompts};
 use strowger_core::ivr::number_rules::NumberRules;
 use strowger_core::ivr::numerals::Numerals;
 use strowger_core::ivr::prompt_set::CustomPromptSet;
-use strowger_core::ivr::speech::{self, Announcement};
+use strowger_core::ivr::speech::{self, Announcement, Language, PromptToken};
 use strowger_core::voicemail::prompts::{VoicemailPrompt, voicemail_prompt_names};
 
 use crate::limits;
 use crate::sounds::AudioCache;
+use crate::system_prompts::{self, SystemPrompts};
+
+/// Optional prompts that only add a choice to a menu. Leaving them out is better than a change of language.
+const MENU_HINTS: [PromptToken; 3] = ["mail-operator", "mail-keep-choice", "mail-options-choice"];
 
 /// Something that is said with system prompts.
 #[derive(Clone, Copy, Debug)]
@@ -38,19 +42,44 @@ impl Phrase<'_> {
 
     /// Its samples, without the prompts that the pack omits. `None` if nothing is left, if this node lacks a
     /// recording, or if they are too long.
-    pub fn render(self, pack: &CustomPromptSet, sounds: &AudioCache) -> Option<Vec<i16>> {
+    pub fn render(
+        self,
+        pack: &CustomPromptSet,
+        sounds: &AudioCache,
+        built_in: &SystemPrompts,
+    ) -> Option<Vec<i16>> {
         let rules = NumberRules::parse(&pack.rules).ok()?;
         let mut samples = Vec::new();
-        for word in self
-            .prompt_names(&rules)
-            .into_iter()
-            .filter_map(|name| pack.words.get(name))
-        {
-            samples.extend_from_slice(sounds.clip(word.sound)?.pcm());
+        for name in self.prompt_names(&rules) {
+            if let Some(word) = pack.words.get(name) {
+                samples.extend_from_slice(sounds.clip(word.sound)?.pcm());
+            } else if let Some(word) = english_fallback(name) {
+                samples.extend(built_in.render_words(Language::En, &[word]));
+            }
             if samples.len() > limits::TEXT_SAMPLES_MAX {
                 return None;
             }
         }
         (!samples.is_empty()).then_some(samples)
+    }
+}
+
+/// The English prompt that stands in for one that a pack lacks.
+fn english_fallback(name: &str) -> Option<PromptToken> {
+    system_prompts::optional(name).filter(|name| !MENU_HINTS.contains(name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn english_replaces_neither_omitted_fragments_nor_menu_hints() {
+        assert_eq!(english_fallback("night-on"), Some("night-on"));
+        assert_eq!(english_fallback("in-line"), None);
+        for hint in MENU_HINTS {
+            assert!(system_prompts::optional(hint).is_some(), "{hint}");
+            assert_eq!(english_fallback(hint), None);
+        }
     }
 }

@@ -34,7 +34,40 @@ macro_rules! recordings {
     };
 }
 
-const EN: &[(PromptToken, &[u8])] = recordings!("en",
+/// The recordings of a language's words for values, followed by those of the system prompts.
+macro_rules! with_system_prompts {
+    ($language:literal, $($word:literal)*) => {
+        recordings!($language, $($word)*
+            "not-spoken" "position" "in-line" "wait" "less-than-a-minute" "minute" "minutes" "press"
+            "for-callback" "for-adverts" "to-leave" "callback-kept" "caller-left" "closed"
+            "pin-wrong" "pin-refused" "room-full" "mail-greeting" "mail-saved" "mail-unsaved"
+            "mail-full" "mail-pin" "mail-nothing" "mail-you-have" "mail-new-message"
+            "mail-new-messages" "mail-old-message" "mail-old-messages" "mail-from"
+            "mail-from-unknown" "mail-choices" "mail-deleted" "mail-dial" "mail-passed-on"
+            "mail-refused" "mail-no-more" "mail-speak" "mail-greeting-saved" "sound-missing"
+            "not-called" "no-agent" "opt-out-offer" "opted-out" "agent-none" "agent-signed-out"
+            "agent-ready" "agent-paused" "agent-wrap-up" "agent-choose-outcome" "agent-no-phone"
+            "agent-in-call" "agent-afterwards" "agent-outcome" "agent-help-called"
+            "agent-no-last-caller" "agent-caller-waits" "agent-callers-wait" "forwards-to"
+            "forward-ended" "forwards-ended" "phone-silent" "phone-rings"
+            // Optional in prompt packs.
+            "mail-operator" "mail-silent" "mail-keep-choice" "mail-kept" "mail-options-choice"
+            "mail-options" "mail-temporary-active" "mail-temporary-choice" "mail-new-pin"
+            "mail-repeat-pin" "mail-pin-changed" "mail-pin-unchanged" "mail-shared" "night-on"
+            "night-off" "park-slot" "echo-test" "room-waiting" "room-locked" "room-unlocked"
+            "room-muted" "room-unmuted" "room-all-muted" "room-all-unmuted" "room-removed"
+            "room-ended" "confirm-call" "follow-me-on" "follow-me-off" "room-moderator-pin"
+            "party-busy" "party-unavailable" "call-failed" "try-later" "extension-invalid"
+            "directory-first" "directory-last" "directory-both" "directory-choice"
+            "directory-no-match" "directory-no-more"
+        )
+    };
+}
+
+/// Later prompts are optional in a prompt pack, so that adding one invalidates no site.
+const LAST_REQUIRED: PromptToken = "phone-rings";
+
+const EN: &[(PromptToken, &[u8])] = with_system_prompts!("en",
     "0" "1" "2" "3" "4" "5" "6" "7" "8" "9" "10" "11" "12" "13" "14" "15" "16" "17" "18" "19" "20"
     "30" "40" "50" "60" "70" "80" "90" "hundred" "thousand" "million" "billion" "and" "minus"
     "point" "first" "second" "third" "fourth" "fifth" "sixth" "seventh" "eighth" "ninth" "tenth"
@@ -42,35 +75,13 @@ const EN: &[(PromptToken, &[u8])] = recordings!("en",
     "eighteenth" "nineteenth" "twentieth" "thirtieth" "january" "february" "march" "april" "may"
     "june" "july" "august" "september" "october" "november" "december" "oh" "am" "pm" "dollar"
     "dollars" "euro" "euros" "yuan" "cent" "cents" "a" "b" "c" "d" "e" "f" "g" "h" "i" "j" "k" "l"
-    "m" "n" "o" "p" "q" "r" "s" "t" "u" "v" "w" "x" "y" "z" "not-spoken" "position" "in-line"
-    "wait" "less-than-a-minute" "minute" "minutes" "press" "for-callback" "for-adverts" "to-leave"
-    "callback-kept" "caller-left" "closed" "pin-wrong" "pin-refused" "room-full"
-    "mail-greeting" "mail-saved" "mail-unsaved" "mail-full" "mail-pin" "mail-nothing" "mail-you-have"
-    "mail-new-message" "mail-new-messages" "mail-old-message" "mail-old-messages" "mail-from"
-    "mail-from-unknown" "mail-choices" "mail-deleted" "mail-dial" "mail-passed-on" "mail-refused"
-    "mail-no-more" "mail-speak" "mail-greeting-saved" "sound-missing" "not-called"
-    "no-agent" "opt-out-offer" "opted-out"
-    "agent-none" "agent-signed-out" "agent-ready" "agent-paused" "agent-wrap-up"
-    "agent-choose-outcome" "agent-no-phone" "agent-in-call" "agent-afterwards" "agent-outcome"
-    "agent-help-called" "agent-no-last-caller" "agent-caller-waits" "agent-callers-wait"
-    "forwards-to" "forward-ended" "forwards-ended" "phone-silent" "phone-rings");
+    "m" "n" "o" "p" "q" "r" "s" "t" "u" "v" "w" "x" "y" "z");
 
-const ZH: &[(PromptToken, &[u8])] = recordings!("zh",
+const ZH: &[(PromptToken, &[u8])] = with_system_prompts!("zh",
     "0" "1" "2" "3" "4" "5" "6" "7" "8" "9" "10" "two" "hundred" "thousand" "ten-thousand"
     "hundred-million" "minus" "point" "month" "day" "night" "morning" "noon" "afternoon" "evening"
     "yuan" "jiao" "fen" "dollars" "cents" "euros" "euro-cents" "a" "b" "c" "d" "e" "f" "g" "h" "i"
-    "j" "k" "l" "m" "n" "o" "p" "q" "r" "s" "t" "u" "v" "w" "x" "y" "z" "not-spoken" "position"
-    "in-line" "wait" "less-than-a-minute" "minute" "minutes" "press" "for-callback" "for-adverts"
-    "to-leave" "callback-kept" "caller-left" "closed" "pin-wrong" "pin-refused" "room-full"
-    "mail-greeting" "mail-saved" "mail-unsaved" "mail-full" "mail-pin" "mail-nothing" "mail-you-have"
-    "mail-new-message" "mail-new-messages" "mail-old-message" "mail-old-messages" "mail-from"
-    "mail-from-unknown" "mail-choices" "mail-deleted" "mail-dial" "mail-passed-on" "mail-refused"
-    "mail-no-more" "mail-speak" "mail-greeting-saved" "sound-missing" "not-called"
-    "no-agent" "opt-out-offer" "opted-out"
-    "agent-none" "agent-signed-out" "agent-ready" "agent-paused" "agent-wrap-up"
-    "agent-choose-outcome" "agent-no-phone" "agent-in-call" "agent-afterwards" "agent-outcome"
-    "agent-help-called" "agent-no-last-caller" "agent-caller-waits" "agent-callers-wait"
-    "forwards-to" "forward-ended" "forwards-ended" "phone-silent" "phone-rings");
+    "j" "k" "l" "m" "n" "o" "p" "q" "r" "s" "t" "u" "v" "w" "x" "y" "z");
 
 /// The names of the system prompts. In the list of recordings they follow the words for values.
 pub(crate) fn names() -> impl Iterator<Item = PromptToken> {
@@ -78,6 +89,14 @@ pub(crate) fn names() -> impl Iterator<Item = PromptToken> {
         .map(|(word, _)| *word)
         .skip_while(|word| *word != NOT_SPOKEN)
         .skip(1)
+}
+
+/// The system prompt of this name, if a prompt pack may lack it.
+pub(crate) fn optional(name: &str) -> Option<PromptToken> {
+    names()
+        .skip_while(|word| *word != LAST_REQUIRED)
+        .skip(1)
+        .find(|word| *word == name)
 }
 
 /// The recordings of a language.
@@ -363,6 +382,35 @@ mod tests {
             .len()
             / 8;
         assert!((3_000..20_000).contains(&whole), "{whole} ms");
+    }
+
+    #[test]
+    fn each_text_has_a_recording_and_each_prompt_a_translation() {
+        for (code, files) in lexicon::FOLDERS {
+            let texts: BTreeMap<_, _> = lexicon::parse_words(files.words).collect();
+            assert_eq!(
+                names().find(|name| !texts.contains_key(name)),
+                None,
+                "{code}"
+            );
+            if let Some(language) = Language::parse(code) {
+                let recordings: BTreeMap<_, _> = recorded(language).iter().copied().collect();
+                assert!(texts.keys().eq(recordings.keys()), "{code}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_outage_callback_offer_leaves_time_to_press_the_digit() {
+        for language in Language::ALL {
+            let offer =
+                SystemPrompts::load().render_words(language, &["press", "7", "for-callback"]);
+            let ms = Clip::from_pcm(offer).duration_ms();
+            assert!(
+                ms + 2_000 < strowger_core::limits::OUTAGE_OFFER_MS,
+                "{language:?}: {ms}"
+            );
+        }
     }
 
     /// Each row: the kind, the value, and how it is said in English and in Chinese.

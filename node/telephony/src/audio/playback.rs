@@ -49,7 +49,7 @@ pub fn system_prompt(shared: &Shared, language: Language, phrase: Phrase<'_>) ->
                 .map(|row| Arc::clone(&row.site))
                 .collect();
             let pack = sites.iter().find_map(|site| site.own_words.get(&code));
-            pack.and_then(|pack| phrase.render(pack, &shared.sounds))
+            pack.and_then(|pack| phrase.render(pack, &shared.sounds, &shared.speech))
                 .unwrap_or_else(|| {
                     warn!(language = %code, "prompt unavailable; playing it in English");
                     shared.speech.render_phrase(Language::En, phrase)
