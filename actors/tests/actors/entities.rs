@@ -216,6 +216,7 @@ async fn desktop_presence_follows_the_reports() {
         hash: [1; 32],
         client: None,
         is_client_admin: false,
+        extension: None,
     };
     bench.node.change(|world| {
         world.propose(Command::TokenCreate {

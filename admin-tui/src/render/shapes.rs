@@ -662,9 +662,9 @@ shapes! {
     /// A user.
     USER: ["USER" "name", "ROLE" "role", "AGENT" "agent", "QUEUES" "queues", "CLIENT" "client",
         "LOGIN" "login", "TOTP" "totp", "NUMBER" "agent_number", "PIN" "pin", "SESSIONS" "sessions",
-        "LAST LOGIN" "last_login_at", "DISABLED" "disabled"],
+        "LAST LOGIN" "last_login_at", "DISABLED" "disabled", "EXTENSION" "extension"],
         csv ["name" "role" "agent" "queues" "client" "login" "totp" "agent_number" "pin" "sessions"
-            "last_login_at" "disabled"];
+            "last_login_at" "disabled" "extension"];
     /// A user's invitation.
     USER_INVITATION: ["USER" "user", "LINK" "link", "EXPIRES" "expires_at"],
         csv ["user" "link" "expires_at" "agent_number"];
@@ -676,9 +676,10 @@ shapes! {
         csv ["pin"];
     /// An access token.
     TOKEN: ["TOKEN" "id", "NAME" "name", "ROLE" "role", "AGENT" "agent", "QUEUES" "queues",
-        "CLIENT" "client", "CREATED" "created_at", "BY" "created_by", "EXPIRES" "expires_at"],
+        "CLIENT" "client", "CREATED" "created_at", "BY" "created_by", "EXPIRES" "expires_at",
+        "EXTENSION" "extension"],
         csv ["id" "name" "role" "tenant" "agent" "queues" "client" "created_at" "created_by"
-            "expires_at"];
+            "expires_at" "extension"];
     /// An access token that was just created.
     NEW_TOKEN: ["TOKEN" "token", "EXPIRES" "expires_at"],
         csv ["token" "id" "expires_at"];

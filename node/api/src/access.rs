@@ -10,12 +10,15 @@ pub struct Token {
     pub id: String,
     /// Name of the user or application; may be empty.
     pub name: String,
-    /// `admin`, `supervisor`, `agent` or `reader`.
+    /// `admin`, `supervisor`, `agent`, `reader` or `user`.
     pub role: String,
     /// Tenant.
     pub tenant: String,
     /// The token's agent; only for the role `agent`.
     pub agent: Option<String>,
+    /// The extension of the role `user`.
+    #[serde(default)]
+    pub extension: Option<String>,
     /// Queue scope; empty if unrestricted.
     pub queues: Vec<String>,
     /// Client scope.
@@ -33,7 +36,7 @@ pub struct Token {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = TokenWish)]
 pub struct TokenRequest {
-    /// `admin`, `supervisor`, `agent` or `reader`.
+    /// `admin`, `supervisor`, `agent`, `reader` or `user`.
     pub role: String,
     /// Name of the user or application.
     #[serde(default)]
@@ -41,6 +44,9 @@ pub struct TokenRequest {
     /// The token's agent; required for the role `agent`.
     #[serde(default)]
     pub agent: Option<String>,
+    /// The extension of the role `user`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub extension: Option<String>,
     /// Limits a supervisor or reader to these queues.
     #[serde(default)]
     pub queues: Vec<String>,

@@ -41,6 +41,7 @@ pub mod ops;
 mod outages;
 mod phones;
 mod planning;
+mod portal;
 mod quality;
 mod recordings;
 mod records;
@@ -128,6 +129,7 @@ pub use self::planning::{
     Adherence, Backtest, CallVolume, Coverage, CoverageInterval, Forecast, NewShift, Shift,
     ShiftImport, ShiftsImported,
 };
+pub use self::portal::{Portal, PortalCall};
 pub use self::quality::{CallAudioQuality, Quality};
 pub use self::recordings::{
     DAMAGED_MS_HEADER, LegalHoldRequest, Recording, RecordingGap, RecordingLink, RecordingReview,

@@ -8,10 +8,13 @@ use utoipa::ToSchema;
 pub struct User {
     /// Login name.
     pub name: String,
-    /// `admin`, `supervisor`, `agent` or `reader`.
+    /// `admin`, `supervisor`, `agent`, `reader` or `user`.
     pub role: String,
     /// The user's agent; only for the role `agent`.
     pub agent: Option<String>,
+    /// The extension of the role `user`.
+    #[serde(default)]
+    pub extension: Option<String>,
     /// Queue scope; empty if unrestricted.
     pub queues: Vec<String>,
     /// Client scope.
@@ -39,10 +42,13 @@ pub struct User {
 pub struct NewUser {
     /// Login name; case-insensitive.
     pub name: String,
-    /// `admin`, `supervisor`, `agent` or `reader`.
+    /// `admin`, `supervisor`, `agent`, `reader` or `user`.
     pub role: String,
     /// The agent of the role `agent`; defaults to `name`.
     pub agent: Option<String>,
+    /// The extension of the role `user`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub extension: Option<String>,
     /// Limits a supervisor or reader to these queues.
     #[serde(default)]
     pub queues: Vec<String>,
@@ -63,6 +69,9 @@ pub struct UserInvitation {
     pub expires_at: String,
     /// Agent number for hot desking.
     pub agent_number: Option<String>,
+    /// What a new user does not inherit from the extension's previous holder.
+    #[serde(default)]
+    pub warning: Option<String>,
 }
 
 /// A password login.
@@ -97,7 +106,7 @@ pub struct SessionToken {
 pub struct LoginSession {
     /// Name of the user or token.
     pub name: String,
-    /// `admin`, `supervisor`, `agent` or `reader`.
+    /// `admin`, `supervisor`, `agent`, `reader` or `user`.
     pub role: String,
     /// The agent; only for the role `agent`.
     pub agent: Option<String>,

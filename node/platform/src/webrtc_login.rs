@@ -66,7 +66,7 @@ impl SoftphoneLogin {
         vault.derive_name(&format!("password of {self}"))
     }
 
-    /// The extension that the page may be a phone of: that of the agent whose token it has. `None` once the
+    /// The extension that the page may be a phone of: that of the agent or user whose token it has. `None` once the
     /// login or the token has ended, and for an agent without an extension where phones can register.
     pub fn extension(&self, state: &State, site: &Site) -> Option<Extension> {
         let row = state.tokens.get(&self.token)?;
@@ -77,8 +77,7 @@ impl SoftphoneLogin {
         if !token.is_valid(now) || now >= self.ends_at || token.spec.tenant != site.tenant {
             return None;
         }
-        let agent = token.spec.agent.as_ref()?;
-        let extension = site.agents.get(agent)?.extension.as_ref()?;
+        let extension = token.spec.softphone_extension(site)?;
         let spec = site.extensions.get(extension)?;
         spec.contact.is_none().then(|| extension.clone())
     }
@@ -122,6 +121,7 @@ mod tests {
             hash: [0; 32],
             client: None,
             is_client_admin: false,
+            extension: None,
         };
         let mut site = Site {
             tenant: "t".into(),

@@ -139,6 +139,7 @@ impl Run {
             hash: [7; 32],
             client: (seed % 4 == 2).then(|| "acme".into()),
             is_client_admin: false,
+            extension: None,
         };
         let Reply::Token { token, .. } = world.propose(Command::TokenCreate {
             spec: scope.clone(),

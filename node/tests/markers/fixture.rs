@@ -280,7 +280,7 @@ impl Fixture {
     }
 
     /// Reports what the parties of a call do.
-    async fn signal(&self, call: CallId, verb: &str, digit: &str) {
+    pub async fn signal(&self, call: CallId, verb: &str, digit: &str) {
         let Some(row) = self.bench.context.state.read().calls.get(&call).cloned() else {
             return;
         };

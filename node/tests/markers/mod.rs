@@ -8,6 +8,7 @@ mod expiry;
 mod fixture;
 mod gdpr;
 mod operations;
+mod portal;
 pub(super) mod requests;
 mod snapshot;
 

@@ -68,12 +68,13 @@ async fn no_operation_crosses_clients() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_operation_exceeds_a_queue_or_agent_scope() {
+async fn no_operation_exceeds_a_queue_agent_or_extension_scope() {
     let fixture = Fixture::plant("").await;
     let [queue, agent] = ["queue", "agent"].map(|name| fixture.variables[2].get(name));
     let scopes = [
         json!({"role": "reader", "queues": [queue]}),
         json!({"role": "agent", "agent": agent}),
+        json!({"role": "user", "extension": "1032"}),
         json!({"role": "supervisor", "queues": [queue]}),
     ];
     assert_none(
@@ -354,6 +355,10 @@ async fn walk(fixture: &Fixture, principals: &mut [Principal]) -> Vec<String> {
     let mut faults = Vec::new();
     for principal in &mut *principals {
         principal.renew_token(fixture).await;
+        // The walk below checks that this role is refused the event stream.
+        if principal.access["role"] == "user" {
+            continue;
+        }
         for event in super::events::replay(fixture, &principal.token, &principal.agent).await {
             let leak = principal.leak(&event.to_string(), |_| false);
             faults.extend(leak.map(|_| format!("{} receives {event}", principal.access)));

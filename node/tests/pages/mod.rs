@@ -30,6 +30,7 @@ async fn browser_gets_pages_and_reaches_data_with_a_token_only() {
     let port = bench.address.port();
     for (path, kind) in [
         ("/agent", "text/html"),
+        ("/portal", "text/html"),
         ("/wall", "text/html"),
         ("/page/agent.js", "text/javascript"),
         ("/page/page.css", "text/css"),

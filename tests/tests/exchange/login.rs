@@ -1,6 +1,7 @@
 //! Users on a real cluster: invitations, passwords, TOTP, sessions, CSRF and hot desking.
 
 mod pages;
+mod portal;
 mod sso;
 
 use std::collections::BTreeMap;

@@ -84,6 +84,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("TaskBatch.skip_reached", 3),
     ("TaskReply::Listed.reached", 3),
     ("TaskMessage.is_deferred", 3),
+    ("TokenSpec.extension", 3),
     ("TrunkSpec.cps_out", 3),
     ("UserRow.inviter", 3),
     ("UserRow.is_disabled", 3),
@@ -283,7 +284,7 @@ variants! {
         2: Pending Scored Acknowledged Disputed Calibrating Calibrated;
     }
     crate::security::access::Author as Author { 1: Admin Token; }
-    crate::security::access::Role as Role { 1: Admin Supervisor Agent Reader; }
+    crate::security::access::Role as Role { 1: Admin Supervisor Agent Reader; 3: User; }
     crate::security::ban::BanLevel as Hold { 1: Account Slowed Logins Banned; }
     crate::security::ban::BanReason as Offence { 1: Guesses Scan ByHand ManyAccounts; }
     crate::security::extension_route::RouteSource as RouteSource { 3: Number Queue Menu; }

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
-use crate::ids::{AgentId, ClientName, QueueName, TenantId, TokenId};
+use crate::ids::{AgentId, ClientName, Extension, QueueName, TenantId, TokenId};
 use crate::limits;
 use crate::site::Site;
 use crate::time::TimeMs;
@@ -29,6 +29,8 @@ named_enum! {
         Agent = "agent",
         /// Reads lists and figures; for wallboards and monitoring.
         Reader = "reader",
+        /// Has an extension but no agent, and uses the portal.
+        User = "user",
     }
 }
 
@@ -87,6 +89,9 @@ pub struct TokenSpec {
     /// A client administrator. Its `role` is supervisor, so that no check for administrators passes.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_client_admin: bool,
+    /// The extension of the role `user`.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub extension: Option<Extension>,
 }
 
 impl TokenSpec {
@@ -105,7 +110,7 @@ impl TokenSpec {
         self.agent.is_some() && self.client.is_some()
     }
 
-    /// True if `site` has its agent and client.
+    /// True if `site` has its agent and client, and its extension without an agent.
     pub fn has_owner_in(&self, site: &Site) -> bool {
         self.agent
             .as_ref()
@@ -114,11 +119,29 @@ impl TokenSpec {
                 .client
                 .as_ref()
                 .is_none_or(|client| site.clients.contains_key(client))
+            && self.extension.as_ref().is_none_or(|own| {
+                site.extensions.contains_key(own)
+                    && site
+                        .agents
+                        .values()
+                        .all(|agent| agent.extension.as_ref() != Some(own))
+            })
+    }
+
+    /// The extension at which its softphone registers.
+    pub fn softphone_extension<'a>(&'a self, site: &'a Site) -> Option<&'a Extension> {
+        match &self.agent {
+            Some(agent) => site.agents.get(agent)?.extension.as_ref(),
+            None => self.extension.as_ref(),
+        }
     }
 
     /// True if the audit log would show two different people under one name.
     pub fn impersonates(&self, other: &Self) -> bool {
-        self.name == other.name && (self.role != other.role || self.agent != other.agent)
+        self.name == other.name
+            && (self.role != other.role
+                || self.agent != other.agent
+                || self.extension != other.extension)
     }
 
     /// Checks what can be checked without the site.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
 use crate::cluster::clock::ClockReversal;
-use crate::ids::{ClientName, QueueName};
+use crate::ids::{ClientName, Extension, QueueName};
 use crate::ports::time::OUTAGE_MS_MAX;
 use crate::statistics::shares::{QueueOwner, QueueOwners};
 use crate::statistics::tally::{StatsCounters, Subject};
@@ -188,9 +188,30 @@ pub struct Tenures {
     /// The queues that were moved or removed. Unlike terms, their periods are never merged: billing depends on them.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub queue_owners: BTreeMap<QueueName, QueueOwners>,
+    /// The id minted when an extension's user was last removed. This ends no term, since the site stays the same.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub(crate) vacated: BTreeMap<Extension, u64>,
 }
 
 impl Tenures {
+    /// The first id of an extension's rows for a login issued at `issued`, if it has a predecessor in the same custody:
+    /// a removed user, or an agent. The first holder also gets what is older than the login.
+    pub fn succession(&self, extension: &Extension, issued: u64) -> Option<u64> {
+        let (kind, name) = (NameKind::Extension, extension.as_str());
+        let agents = self
+            .terms(kind, name)
+            .iter()
+            .filter(|term| term.ownership.has_kind(NameKind::Agent));
+        let starts = agents
+            .map(|term| term.from.first_id)
+            .filter(|start| *start < issued);
+        starts
+            .chain(self.vacated.get(extension).copied())
+            .filter(|id| self.has_custody_of(kind, name, *id))
+            .map(|id| id.max(issued))
+            .max()
+    }
+
     /// The latest holder of a client name, as the owner of a queue.
     pub fn as_queue_owner(&self, client: Option<&ClientName>) -> QueueOwner {
         client.map(|name| {

@@ -90,10 +90,11 @@ impl UserRow {
         })
     }
 
-    /// True if both users have the same name, agent, agent number or single sign-on identity.
+    /// True if both users have the same name, agent, extension, agent number or single sign-on identity.
     pub fn collides_with(&self, other: &Self) -> bool {
         self.name() == other.name()
             || self.access.agent.is_some() && self.access.agent == other.access.agent
+            || self.access.extension.is_some() && self.access.extension == other.access.extension
             || self.agent_number.is_some() && self.agent_number == other.agent_number
             || self.credential.is_some() && self.credential == other.credential
     }

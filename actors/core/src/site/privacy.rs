@@ -43,7 +43,8 @@ impl Privacy {
     /// How much a role is shown.
     pub fn for_role(&self, role: Role) -> PrivacyLevel {
         match role {
-            Role::Admin => PrivacyLevel::Full,
+            // The portal shows only numbers that the user's phone displays.
+            Role::Admin | Role::User => PrivacyLevel::Full,
             Role::Supervisor => self.supervisor,
             Role::Agent => self.agent,
             Role::Reader => self.reader,

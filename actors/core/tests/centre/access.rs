@@ -21,6 +21,7 @@ pub fn spec(role: Role, name: &str) -> TokenSpec {
         hash: [7; 32],
         client: None,
         is_client_admin: false,
+        extension: None,
     }
 }
 

@@ -57,6 +57,7 @@ fn act_for(world: &mut World, queue: &str, action: Action) -> Reply {
         hash: [7; 32],
         client: None,
         is_client_admin: false,
+        extension: None,
     };
     let lasts_ms = None;
     let made = world.propose(Command::TokenCreate { spec, lasts_ms });

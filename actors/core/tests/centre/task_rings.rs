@@ -69,6 +69,7 @@ fn only_the_agent_who_asks_need_not_pick_up() {
             hash: [7; 32],
             client: None,
             is_client_admin: false,
+            extension: None,
         };
         let made = world.propose(Command::TokenCreate {
             spec,

@@ -7,7 +7,8 @@ use strowger_core::security::user::{
     Credential, INVITATION_MS, NewUser, PIN_FAILURES_MAX, PIN_LOCKOUT_MS, PinHash, SESSION_MS,
     SESSIONS_MAX, UserChange, UserRow,
 };
-use strowger_core::state::command::{Command, Observation, Rejection, Reply};
+use strowger_core::site::{ClientSpec, Site};
+use strowger_core::state::command::{Action, Command, Observation, Rejection, Reply};
 
 use crate::harness::{World, agent_key, flow, site, tenant};
 use crate::removed::roll_back;
@@ -25,6 +26,7 @@ fn world() -> World {
         hash: [1; 32],
         client: None,
         is_client_admin: false,
+        extension: None,
     };
     let new = Box::new(NewUser {
         access,
@@ -262,4 +264,73 @@ fn a_sip_password_reset_drops_the_phones_but_not_the_softphone() {
         assert_eq!(world.propose(reset), reply);
     }
     assert_eq!(contacts(&world), ["sip:1001@browser"]);
+}
+
+/// Extension 1001 without its agent, for a client.
+fn office(client: &str) -> Site {
+    let mut site = site();
+    site.agents.remove(&"amy".into());
+    site.clients = ["acme", "zeta"]
+        .map(|name| (name.into(), ClientSpec::default()))
+        .into();
+    site.extensions
+        .get_mut(&"1001".into())
+        .expect("an extension")
+        .client = Some(client.into());
+    site
+}
+
+fn add_portal_user(world: &mut World, name: &str, extension: &str) -> Reply {
+    let mut access = crate::access::spec(Role::User, name);
+    access.extension = Some(extension.into());
+    world.propose(Command::UserAdd(Box::new(NewUser {
+        access,
+        agent_number: None,
+    })))
+}
+
+#[test]
+fn a_portal_user_needs_a_vacant_extension_and_loses_the_softphone_when_disabled() {
+    let mut world = World::with_site(office("acme"));
+    assert_eq!(add_portal_user(&mut world, "amy", "1001"), Reply::Done);
+    for unavailable in ["1001", "1002", "7"] {
+        assert_eq!(add_portal_user(&mut world, "ben", unavailable), STALE);
+    }
+    register_both(&mut world);
+    change(&mut world, UserChange::Disable);
+    assert_eq!(sessions(&world), 0);
+    assert_eq!(contacts(&world), ["sip:1001@desk"]);
+}
+
+#[test]
+fn a_portal_user_leaves_with_the_extension_and_returns_with_a_rollback() {
+    let mut removed = office("acme");
+    removed.extensions.remove(&"1001".into());
+    for next in [removed, office("zeta"), site()] {
+        let mut world = World::with_site(office("acme"));
+        add_portal_user(&mut world, "amy", "1001");
+        register_both(&mut world);
+        assert_eq!(world.apply_site(next, 1), Reply::Site { version: 2 });
+        assert!(world.state(|state| state.users.is_empty() && state.tokens.is_empty()));
+        assert!(!contacts(&world).concat().contains("browser"));
+        roll_back(&mut world, &office("acme"), 1);
+        assert_eq!(user(&world).access.extension, Some("1001".into()));
+    }
+}
+
+#[test]
+fn only_the_first_portal_user_inherits_the_extensions_settings() {
+    let mut world = World::with_site(office("acme"));
+    world.act(Action::DoNotDisturb {
+        extension: "1001".into(),
+        on: true,
+    });
+    for is_successor in [false, true] {
+        add_portal_user(&mut world, "amy", "1001");
+        assert_eq!(
+            world.state(|state| state.forwarding.is_empty()),
+            is_successor
+        );
+        change(&mut world, UserChange::Remove);
+    }
 }

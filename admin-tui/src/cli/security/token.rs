@@ -20,7 +20,7 @@ pub enum TokenVerb {
     /// Create a token; its secret is shown only once
     Create {
         /// Token role
-        #[arg(long, value_name = "ROLE", value_parser = ["admin", "supervisor", "agent", "reader"])]
+        #[arg(long, value_name = "ROLE", value_parser = ["admin", "supervisor", "agent", "reader", "user"])]
         role: String,
         /// User or application name, shown in the audit log
         #[arg(long, value_name = "NAME")]
@@ -28,6 +28,9 @@ pub enum TokenVerb {
         /// Agent the token belongs to; required with --role agent
         #[arg(long, value_name = "ID")]
         agent: Option<String>,
+        /// Extension the token belongs to; required with --role user
+        #[arg(long, value_name = "NUMBER", conflicts_with_all = ["agent", "queues", "client"])]
+        extension: Option<String>,
         /// Scope a supervisor or reader to this queue; repeatable
         #[arg(long = "queue", value_name = "NAME")]
         queues: Vec<String>,
@@ -80,6 +83,7 @@ pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
             role,
             name,
             agent,
+            extension,
             queues,
             client,
             days,
@@ -88,6 +92,7 @@ pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
                 role,
                 name: name.unwrap_or_default(),
                 agent,
+                extension,
                 queues,
                 client,
                 days,

@@ -1,6 +1,7 @@
 //! `strowger user …`: login accounts, invitations and hot desking PINs.
 
 use clap::Subcommand;
+use clap::builder::ArgPredicate;
 use serde_json::Value;
 use strowger_api::{AgentPin, NewUser, ops};
 
@@ -17,11 +18,14 @@ pub enum UserVerb {
         /// Login name, such as amy or amy@example.com
         name: String,
         /// The user's role
-        #[arg(long, default_value = "agent", value_parser = ["admin", "supervisor", "agent", "reader"])]
+        #[arg(long, default_value = "agent", default_value_if("extension", ArgPredicate::IsPresent, "user"), value_parser = ["admin", "supervisor", "agent", "reader", "user"])]
         role: String,
         /// Agent id for the role agent; defaults to the login name
         #[arg(long, value_name = "ID")]
         agent: Option<String>,
+        /// Extension of a portal user, who is not an agent; implies --role user
+        #[arg(long, value_name = "NUMBER", conflicts_with_all = ["agent", "queues", "client"])]
+        extension: Option<String>,
         /// Agent number for hot desking; assigned if omitted
         #[arg(long, value_name = "DIGITS")]
         number: Option<String>,
@@ -75,6 +79,7 @@ pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
             name,
             role,
             agent,
+            extension,
             number,
             queues,
             client: company,
@@ -83,6 +88,7 @@ pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
                 name,
                 role,
                 agent,
+                extension,
                 queues,
                 client: company,
                 agent_number: number,
@@ -124,6 +130,10 @@ fn print_invitation(session: &Session, invitation: &Value) -> Result<Exit, Failu
         ["user", "expires_at", "agent_number"].map(|field| text_field(invitation, field));
     if !number.is_empty() {
         eprintln!("Agent number for hot desking: {number}");
+    }
+    let warning = text_field(invitation, "warning");
+    if !warning.is_empty() {
+        eprintln!("warning: {warning}");
     }
     eprintln!("Send this single-use link to {user}; it expires on {expiry:.10}:");
     session.print(&format!("{}\n", text_field(invitation, "link")))

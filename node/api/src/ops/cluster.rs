@@ -30,7 +30,7 @@ operations! {
     /// Lists node addresses for API client failover, nodes that are up first. All nodes serve the REST API on the same
     /// port.
     node_addresses(): GET "/v1/nodes/addresses" -> [String],
-        "node addresses" [Yes, Yes, Yes], Standard;
+        "node addresses" [Yes, Yes, Yes], Standard + Portal;
     /// Creates a one-time join token.
     node_invite(): POST "/v1/nodes/invite" body(Invite) -> Invitation,
         "node invite" [No, No, No], Standard + Essential, errors [409, 503];

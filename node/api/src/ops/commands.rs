@@ -1,7 +1,7 @@
 //! `POST /v1/commands`, and the grants of each command.
 
 use super::Grant::{self, All, House, No, Own, Queues, Yes};
-use super::{Access, Operation};
+use super::{Access, Flag, Operation};
 use crate::{Command, CommandOutcome};
 
 operations! {
@@ -27,17 +27,17 @@ pub static COMMANDS: &[Operation] = &[
     action("agent help seen", "help_seen", [Queues, No, Own]),
     action("agent message", "message", [Queues, No, No]),
     action("faq opened", "faq_opened", [House, No, Yes]),
-    action("call dial", "call_dial", [Queues, No, Own]),
+    portal(action("call dial", "call_dial", [Queues, No, Own])),
     action("call answer", "answer", [No, No, Own]),
     action("call decline", "decline", [No, No, Own]),
     action("call hangup", "call_hangup", [Queues, No, Own]),
     action("call hold", "hold", [Queues, No, Own]),
     action("call resume", "resume", [Queues, No, Own]),
-    action("call leg control", "call_leg", [Queues, No, Own]),
+    portal(action("call leg control", "call_leg", [Queues, No, Own])),
     action("call connect", "call_connect", [Queues, No, Own]),
-    action("call transfer", "call_transfer", [Queues, No, Own]),
-    action("call complete", "call_complete", [Queues, No, Own]),
-    action("call reconnect", "call_reconnect", [Queues, No, Own]),
+    portal(action("call transfer", "call_transfer", [Queues, No, Own])),
+    portal(action("call complete", "call_complete", [Queues, No, Own])),
+    portal(action("call reconnect", "call_reconnect", [Queues, No, Own])),
     action("call join", "call_join", [Queues, No, Own]),
     action("call listen", "call_listen", [Queues, No, No]),
     action("call record, pause, resume", "call_record", [Queues, No, Own]),
@@ -64,9 +64,9 @@ pub static COMMANDS: &[Operation] = &[
     action("call opt-out", "opt_out", [Queues, No, Own]),
     action("hours open, close, follow", "hours_override", [All, No, No]),
     action("trunk off, on", "trunk_use", [All, No, No]),
-    action("extension forward", "extension_forward", [Queues, No, Own]),
-    action("extension dnd", "extension_dnd", [Queues, No, Own]),
-    action("extension follow-me", "extension_follow_me", [Queues, No, Own]),
+    portal(action("extension follow-me", "extension_follow_me", [Queues, No, Own])),
+    portal(action("extension forward", "extension_forward", [Queues, No, Own])),
+    portal(action("extension dnd", "extension_dnd", [Queues, No, Own])),
     action("node drain", "node_drain", [No, No, No]),
     action("node undrain", "node_undrain", [No, No, No]),
     action("node remove", "node_remove", [No, No, No]),
@@ -78,5 +78,13 @@ const fn action(name: &'static str, tag: &'static str, grants: [Grant; 3]) -> Op
         command: Some(tag),
         access: Access::Roles(grants),
         ..*command::OPERATION
+    }
+}
+
+/// Also grants a command to the role `user`.
+const fn portal(command: Operation) -> Operation {
+    Operation {
+        flags: &[Flag::Essential, Flag::Portal],
+        ..command
     }
 }

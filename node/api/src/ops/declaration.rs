@@ -117,6 +117,8 @@ pub enum Flag {
     Essential,
     /// No OpenAPI entry is derived.
     Unlisted,
+    /// The role `user` may use it for its own extension. That role is denied everything else.
+    Portal,
 }
 
 /// The body of a request or response.

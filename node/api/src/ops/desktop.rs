@@ -9,12 +9,15 @@ operations! {
     /// Returns the full state of an agent's desktop.
     agent_desk(): GET "/v1/desk" query(DeskQuery) -> Desk,
         "agent desk" [House, No, Own], Standard, errors [400, 404];
+    /// Returns the calls, forwarding and voicemail counts of a portal user's extension.
+    portal_show(): GET "/v1/portal" -> Portal,
+        "portal show" [No, No, No], Standard + Portal, errors [400];
     /// Searches the agents, extensions, queues and other transfer targets, with their presence.
     agent_directory(): GET "/v1/desk/directory" query(SearchQuery) -> DeskDirectory,
         "agent directory" [No, No, Own], Standard, errors [400];
-    /// Lists the agent's calls of the last seven days, including missed direct calls.
+    /// Lists the agent's or portal user's calls of the last seven days, including missed direct calls.
     agent_history(): GET "/v1/desk/history" query(HistoryQuery) -> DeskHistory,
-        "agent history" [No, No, Own], Standard, errors [400];
+        "agent history" [No, No, Own], Standard + Portal, errors [400];
     /// Searches customers by name, number or id, for a signed-in agent. During a call the search covers the call's
     /// client, otherwise the clients of the agent's queues; customers without a client are included, unless the login
     /// belongs to a client. The audit log records the customers returned.
@@ -23,10 +26,10 @@ operations! {
     /// Returns the screen pop, outcomes and transfer targets of a conversation that the agent holds.
     interaction_screen_pop(id): GET "/v1/interactions/{id}/desk" -> DeskInteraction,
         "interaction screen pop" [No, No, Own], Standard, errors [404];
-    /// Issues SIP credentials for the agent desktop's WebRTC softphone on the agent's extension. They expire after a
+    /// Issues SIP credentials for the WebRTC softphone on the agent's or portal user's extension. They expire after a
     /// few minutes, or with the access token if sooner. The desktop renews them automatically.
     agent_phone(): POST "/v1/desk/phone" -> DeskPhone,
-        "agent phone" [No, No, Own], Standard + Essential, errors [400, 409];
+        "agent phone" [No, No, Own], Standard + Essential + Portal, errors [400, 409];
     /// Searches the FAQ, best match first. Phone numbers in answers are not masked: they are meant for callers and must
     /// survive export and re-import.
     faq_list(): GET "/v1/faq" query(FaqQuery) -> [Faq],

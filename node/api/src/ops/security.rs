@@ -57,25 +57,25 @@ operations! {
         "user remove" [Queues, No, No], Account, errors [404];
     /// Shows the user or token that made the request.
     session_show(): GET "/v1/session" -> LoginSession,
-        "session show" [Yes, Yes, Yes], Account;
+        "session show" [Yes, Yes, Yes], Account + Portal;
     /// Returns the session cookie as a bearer token, with which a page fails over to other nodes' addresses.
     session_token(): POST "/v1/session/token" -> SessionToken,
-        "session token" [Yes, Yes, Yes], Account + Essential, errors [400];
+        "session token" [Yes, Yes, Yes], Account + Essential + Portal, errors [400];
     /// Changes the user's password, and ends the user's other sessions.
     account_password(): PUT "/v1/session/password" body(PasswordChange) -> _,
-        "account password" [Yes, Yes, Yes], Account + Essential, errors [400];
+        "account password" [Yes, Yes, Yes], Account + Essential + Portal, errors [400];
     /// Generates a TOTP key, which `PUT` then enables.
     account_totp_key(): POST "/v1/session/totp" -> TotpKey,
-        "account totp" [Yes, Yes, Yes], Account + Essential, errors [400];
+        "account totp" [Yes, Yes, Yes], Account + Essential + Portal, errors [400];
     /// Enables or disables TOTP, and ends the user's other sessions.
     account_totp(): PUT "/v1/session/totp" body(TotpChange) -> _,
-        "account totp" [Yes, Yes, Yes], Account + Essential, errors [400];
+        "account totp" [Yes, Yes, Yes], Account + Essential + Portal, errors [400];
     /// Sets the agent's own hot desking PIN.
     account_pin(): PUT "/v1/session/pin" body(AgentPin) -> AgentPin,
         "account pin" [No, No, Own], Account + Essential, errors [400];
     /// Signs the agent out, ends the session and clears its cookie. An access token stays valid.
     logout(): POST "/v1/logout" -> _,
-        "logout" [Yes, Yes, Yes], Account + Essential, errors [503];
+        "logout" [Yes, Yes, Yes], Account + Essential + Portal, errors [503];
     /// Creates an access token. The secret is returned only once, in this response.
     token_create(): POST "/v1/tokens" body(TokenRequest) -> NewToken,
         "token create" [ClientAdmin, No, No], Standard, errors [400, 404, 409];

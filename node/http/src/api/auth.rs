@@ -46,7 +46,7 @@ pub async fn admit(
         && let Some(connection) = request.extensions().get::<ConnectionAuth>()
     {
         connection.mark_authenticated(match bearer.role {
-            Role::Agent => 1,
+            Role::Agent | Role::User => 1,
             Role::Admin | Role::Supervisor | Role::Reader => ConnectionAuth::KEPT,
         });
         connection.set_token(match bearer.author {

@@ -69,6 +69,7 @@ pub async fn command(
         answer.0.call = begun.map(|call| call.to_string());
         return Ok(answer);
     }
+    reader.permit_leg(&action)?;
     permit_consult_action(&reader, &action)?;
     permit_callback(&reader, &action)?;
     let later = begins_later(&reader, &action);

@@ -58,6 +58,7 @@ pub(super) static FILES: &[StaticAsset] = files![
     "desk/screen-pop.js"
     "desk/script.js"
     "desk/search.js"
+    "desk/session.js"
     "desk/settings.js"
     "desk/softphone.js"
     "desk/stage.js"
@@ -77,6 +78,11 @@ pub(super) static FILES: &[StaticAsset] = files![
     "zh.js"
     "page.css"
     "agent.css"
+    "portal.html"
+    "portal.css"
+    "portal.js"
+    "portal/calls.js"
+    "portal/forwarding.js"
     "review.html"
     "review.css"
     "review.js"
@@ -113,6 +119,11 @@ impl StaticAsset {
 /// The page of an agent.
 pub async fn agent_page(Bypass(context): Bypass, headers: HeaderMap) -> Response {
     answer(&context, &headers, "agent.html")
+}
+
+/// The user portal.
+pub async fn portal_page(Bypass(context): Bypass, headers: HeaderMap) -> Response {
+    answer(&context, &headers, "portal.html")
 }
 
 /// The wallboard.

@@ -91,6 +91,7 @@ pub(super) fn router(context: Arc<NodeContext>) -> Router {
         .merge(conversation::connectors::public_routes())
         // Files without data.
         .route("/agent", get(pages::agent_page))
+        .route("/portal", get(pages::portal_page))
         .route("/wall", get(pages::wallboard_page))
         .route("/review", get(pages::review_page))
         .route("/review/", get(pages::review_page))

@@ -37,6 +37,7 @@ pub fn visible_clients(state: &State, site: &Site, scope: &AccessScope) -> BTree
         AccessScope::Everything => site.clients.keys().cloned().collect(),
         AccessScope::Client(part) => [part.name.clone()].into(),
         AccessScope::Queues(queues, _) => queues.iter().filter_map(owner).collect(),
+        AccessScope::Extension(_) => BTreeSet::new(),
         AccessScope::Agent(id, _) => {
             let Some(agent) = state.agents.get(&(site.tenant.clone(), id.clone())) else {
                 return BTreeSet::new();

@@ -32,34 +32,21 @@ pub struct Viewer<'a> {
 impl Viewer<'_> {
     /// The agent's recent calls before the CDR with the key `before`.
     pub fn history(&self, rows: &dyn RowsRead, now: TimeMs, before: u64) -> DeskHistory {
-        let filter = CdrSearchFilter {
-            from: Some(TimeMs(now.0.saturating_sub(limits::DESK_HISTORY_MS))),
-            ..CdrSearchFilter::default()
-        };
-        let mut search = CdrScan::begin(filter, Order::NewestFirst(before), rows);
         let extension = self.personal_extension();
-        let mut calls = Vec::new();
-        for _ in 0..limits::RECORDS_PER_PORTION / BATCH {
-            for (_, cdr) in search.next_batch(rows, BATCH) {
-                let id = cdr.call.0;
-                if self
-                    .scope
-                    .sees_own_row(id, cdr.client.as_ref(), |scope| scope.sees_cdr(&cdr))
-                {
-                    let extension = extension.filter(|own| self.scope.had_extension(own, id));
-                    calls.extend(self.past_call(rows, &cdr, extension));
-                }
-                if calls.len() == limits::DESK_HISTORY_PAGE {
-                    let cursor = Some(cdr.id.0.to_string());
-                    return DeskHistory { calls, cursor };
-                }
+        history_page(rows, now, before, |cdr| {
+            let id = cdr.call.0;
+            if !self
+                .scope
+                .sees_own_row(id, cdr.client.as_ref(), |scope| scope.sees_cdr(cdr))
+            {
+                return None;
             }
-            if search.next_cursor().is_none() {
-                break;
-            }
-        }
-        let cursor = search.next_cursor().map(|key| key.to_string());
-        DeskHistory { calls, cursor }
+            self.past_call(
+                rows,
+                cdr,
+                extension.filter(|own| self.scope.had_extension(own, id)),
+            )
+        })
     }
 
     /// The agent's extension, unless it is shared: its calls might then be a colleague's.
@@ -137,4 +124,33 @@ impl Viewer<'_> {
             note: cdr.summary.note_of(self.agent).map(str::to_owned),
         })
     }
+}
+
+/// A page of the recent calls that `select` lists, before the CDR with the key `before`.
+pub(crate) fn history_page(
+    rows: &dyn RowsRead,
+    now: TimeMs,
+    before: u64,
+    select: impl Fn(&CdrRow) -> Option<DeskPastCall>,
+) -> DeskHistory {
+    let filter = CdrSearchFilter {
+        from: Some(TimeMs(now.0.saturating_sub(limits::DESK_HISTORY_MS))),
+        ..CdrSearchFilter::default()
+    };
+    let mut search = CdrScan::begin(filter, Order::NewestFirst(before), rows);
+    let mut calls = Vec::new();
+    for _ in 0..limits::RECORDS_PER_PORTION / BATCH {
+        for (_, cdr) in search.next_batch(rows, BATCH) {
+            calls.extend(select(&cdr));
+            if calls.len() == limits::DESK_HISTORY_PAGE {
+                let cursor = Some(cdr.id.0.to_string());
+                return DeskHistory { calls, cursor };
+            }
+        }
+        if search.next_cursor().is_none() {
+            break;
+        }
+    }
+    let cursor = search.next_cursor().map(|key| key.to_string());
+    DeskHistory { calls, cursor }
 }

@@ -147,7 +147,7 @@ impl NodeContext {
     }
 }
 
-/// Issues SIP credentials for the agent desktop's WebRTC softphone on the agent's extension. They expire after a
+/// Issues SIP credentials for the WebRTC softphone on the agent's or portal user's extension. They expire after a
 /// few minutes, or with the access token if sooner. The desktop renews them automatically.
 pub async fn issue_credentials(
     reader: Reader,
@@ -155,10 +155,12 @@ pub async fn issue_credentials(
     headers: HeaderMap,
 ) -> Result<Json<api::DeskPhone>, ApiError> {
     let (context, bearer) = (&reader.context, &*reader);
-    let (Author::Token(token), AccessScope::Agent(..)) = (bearer.author, &bearer.scope) else {
-        let next = "sign in to the agent desktop with an agent token";
+    let (Author::Token(token), AccessScope::Agent(..) | AccessScope::Extension(_)) =
+        (bearer.author, &bearer.scope)
+    else {
+        let next = "log in as an agent or portal user";
         return Err(ApiError::bad_request(
-            "the softphone requires an agent token",
+            "the softphone requires the role agent or user",
             next,
         ));
     };
@@ -166,8 +168,9 @@ pub async fn issue_credentials(
     let site = context.site().ok();
     let found = site.and_then(|site| Some((login.extension(&context.state.read(), &site)?, site)));
     let Some((extension, site)) = found else {
-        let what = "the agent has no extension that accepts registrations";
-        let next = "assign the agent an extension that is not a static device (no `contact` in the site file)";
+        let what = "the login has no extension that accepts registrations";
+        let next =
+            "assign an extension that is not a static device (no `contact` in the site file)";
         return Err(ApiError::new(code::REFUSED, what, next));
     };
     let mut servers = context.servers_for(&site, client.ip().to_canonical(), &headers);

@@ -32,7 +32,13 @@ impl Reader {
         let agent = match (named, &self.scope) {
             (Some(agent), _) => agent,
             (None, AccessScope::Agent(own, _)) => own.to_string(),
-            (None, AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_)) => {
+            (
+                None,
+                AccessScope::Everything
+                | AccessScope::Queues(..)
+                | AccessScope::Client(_)
+                | AccessScope::Extension(_),
+            ) => {
                 let next = "write /v1/desk?agent=ID";
                 return Err(ApiError::bad_request("no agent specified", next));
             }
@@ -79,8 +85,17 @@ impl Reader {
         Ok(search(&state, &site, (&agent, client), text))
     }
 
-    /// A page of the agent's own calls. Blocks.
+    /// A page of the agent's or portal user's own calls. Blocks.
     pub fn call_history(&self, before: u64) -> Result<api::DeskHistory, ApiError> {
+        if let Some(own) = self.scope.extension() {
+            let site = self.site()?;
+            return Ok(crate::desktop::history::history_page(
+                self.rows(),
+                self.now(),
+                before,
+                |cdr| view::desktop::portal::past_call(&site, own, cdr),
+            ));
+        }
         let viewer = Viewer {
             agent: &self.require_agent()?,
             site: &*self.site()?,

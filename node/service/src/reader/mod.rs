@@ -11,6 +11,7 @@ mod customer_search;
 mod desktop;
 mod extract;
 mod outbound;
+mod portal;
 mod quality;
 mod recipients;
 mod recording;

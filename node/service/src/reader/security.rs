@@ -56,6 +56,7 @@ impl Reader {
     /// Checks that the bearer may create this user or token.
     pub fn authorise_new(&self, access: &TokenSpec) -> Result<(), ApiError> {
         self.authorise(access)?;
+        self.check_portal_extension(access)?;
         let state = self.state();
         if is_suspended(&state, access) {
             return Err(

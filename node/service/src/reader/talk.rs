@@ -47,6 +47,7 @@ impl Reader {
             let state = self.state();
             match &self.scope {
                 AccessScope::Everything => true,
+                AccessScope::Extension(_) => false,
                 AccessScope::Agent(own, _) => {
                     let key = tenant(&state).map(|tenant| (tenant, own.clone()));
                     let agent = key.as_ref().and_then(|key| state.agents.get(key));

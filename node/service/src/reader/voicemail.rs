@@ -1,4 +1,4 @@
-//! Voicemail. An extension's is for its agent and administrators, a queue's for its supervisors, and a shared box also for its members.
+//! Voicemail. An extension's is for its agent or user and administrators, a queue's for its supervisors, and a shared box also for its members.
 
 use axum::Json;
 use strowger_api as api;
@@ -30,9 +30,12 @@ impl Reader {
         let all = all.filter(|(_, spec)| may_hear(&state, self, spec));
         let shown = all.map(|(name, spec)| {
             let key = (tenant.clone(), name.clone());
-            let counts = state.voicemail_counts(&key);
-            let silent = state.voicemails_in(&key);
-            let silent = silent.filter(|row| has_lost_audio(row, &lost));
+            let messages = || {
+                state
+                    .voicemails_in(&key)
+                    .filter(|row| !self.scope.hides_voicemail(row))
+            };
+            let silent = messages().filter(|row| has_lost_audio(row, &lost));
             let count = |messages: usize| u64::try_from(messages).unwrap_or(u64::MAX);
             let of = match &spec.owner {
                 MailboxOwner::Extension(_) => "extension",
@@ -41,13 +44,14 @@ impl Reader {
             let greeting = |kind| {
                 state
                     .personal_greeting(&key, kind)
+                    .filter(|row| !self.scope.hides_voicemail(row))
                     .map(|row| row.id.to_string())
             };
             api::Mailbox {
                 name: name.to_string(),
                 of: of.to_owned(),
-                new: count(counts.new),
-                heard: count(counts.heard),
+                new: count(messages().filter(|row| row.heard_at.is_none()).count()),
+                heard: count(messages().filter(|row| row.heard_at.is_some()).count()),
                 lost: count(silent.count()),
                 greeting: greeting(GreetingKind::Unavailable),
                 busy_greeting: greeting(GreetingKind::Busy),
@@ -74,12 +78,15 @@ impl Reader {
             let own: Vec<&str> = own.map(|(name, _)| name.as_str()).collect();
             return Err(ApiError::unknown_name("mailbox", &name, own.into_iter()));
         };
-        let all = state.voicemails_in(&key);
+        let all = state
+            .voicemails_in(&key)
+            .filter(|row| !self.scope.hides_voicemail(row));
         let all = all.map(|row| {
             let mut message = shown(row, has_lost_audio(row, &lost));
             if row.from.hidden && self.scope.hides_withheld() {
                 ANONYMOUS.clone_into(&mut message.from);
             }
+            message.customer.take_if(|_| self.role == Role::User);
             message
         });
         Ok(Json(all.collect()))
@@ -92,7 +99,8 @@ impl Reader {
         let row = message.and_then(|message| state.voicemail_or_greeting(message));
         let row = row.filter(|row| {
             let spec = state.mailbox_spec(&(row.tenant.clone(), row.mailbox.clone()));
-            spec.is_some_and(|spec| may_hear(&state, self, spec))
+            !self.scope.hides_voicemail(row)
+                && spec.is_some_and(|spec| may_hear(&state, self, spec))
         });
         row.cloned()
             .ok_or_else(|| ApiError::not_found(format!("voicemail {id}")))
@@ -113,11 +121,12 @@ fn acts_for(state: &State, bearer: &Principal, owner: &MailboxOwner) -> bool {
             .scope
             .sees(state, ScopedResource::Queue(queue.as_str())),
         MailboxOwner::Extension(extension) => {
-            let is_agent = matches!(bearer.scope, AccessScope::Agent(..));
-            is_agent
-                && bearer
-                    .scope
-                    .sees(state, ScopedResource::Extension(extension.as_str()))
+            matches!(
+                bearer.scope,
+                AccessScope::Agent(..) | AccessScope::Extension(_)
+            ) && bearer
+                .scope
+                .sees(state, ScopedResource::Extension(extension.as_str()))
         }
     }
 }

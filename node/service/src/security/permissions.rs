@@ -1,6 +1,6 @@
 //! Evaluates the grants that [`strowger_api::ops`] declares. `docs/reference/permissions.md` shows them.
 
-use strowger_api::ops::{self, Access, Grant, Operation};
+use strowger_api::ops::{self, Access, Flag, Grant, Operation};
 use strowger_core::security::access::Role;
 
 use super::access_scope::AccessScope;
@@ -31,7 +31,8 @@ impl Permissions for Operation {
             (Role::Supervisor, Access::Roles([grant, _, _]))
             | (Role::Reader, Access::Roles([_, grant, _]))
             | (Role::Agent, Access::Roles([_, _, grant])) => grant,
-            (_, Access::PerCommand) => Grant::No,
+            (Role::User, _) if self.flags.contains(&Flag::Portal) => Grant::Own,
+            (Role::User, _) | (_, Access::PerCommand) => Grant::No,
         }
     }
 }
@@ -65,16 +66,17 @@ mod tests {
     /// The table of the documentation, in Markdown.
     fn table() -> String {
         let mut text = String::from(
-            "| Operation | HTTP | Supervisor | Reader | Agent |\n|---|---|---|---|---|\n",
+            "| Operation | HTTP | Supervisor | Reader | Agent | User |\n|---|---|---|---|---|---|\n",
         );
         for one in all() {
             let command = one.command.map(|command| format!(" `{command}`"));
             let command = command.unwrap_or_default();
-            let [supervisor, reader, agent] =
-                [Role::Supervisor, Role::Reader, Role::Agent].map(|role| one.grant(role).label());
+            let [supervisor, reader, agent, user] =
+                [Role::Supervisor, Role::Reader, Role::Agent, Role::User]
+                    .map(|role| one.grant(role).label());
             let (name, method, path) = (one.name, one.method, one.path);
             text.push_str(&format!(
-                "| {name} | `{method} {path}`{command} | {supervisor} | {reader} | {agent} |\n"
+                "| {name} | `{method} {path}`{command} | {supervisor} | {reader} | {agent} | {user} |\n"
             ));
         }
         text

@@ -105,7 +105,7 @@ impl Principal {
 
     /// True if events about customers, and free text that may name one, are hidden.
     pub fn hides_customers(&self) -> bool {
-        self.role == Role::Reader || self.mask.hides_names()
+        matches!(self.role, Role::Reader | Role::User) || self.mask.hides_names()
     }
 
     /// The role as users see it.
@@ -121,7 +121,7 @@ impl Principal {
     /// True if lists and stories of calls may name customers: not to readers, client companies, and roles from
     /// whom the site hides names.
     pub fn sees_names(&self) -> bool {
-        self.role != Role::Reader && !self.scope.is_client_scope() && !self.mask.hides_names()
+        !self.hides_customers() && !self.scope.is_client_scope()
     }
 }
 

@@ -108,7 +108,7 @@ impl NodeContext {
         }
         let allowance = &self.allowance;
         let (given, most) = match bearer.scope {
-            AccessScope::Agent(..) => (&allowance.agents, AGENT.0),
+            AccessScope::Agent(..) | AccessScope::Extension(_) => (&allowance.agents, AGENT.0),
             AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_) => {
                 (&allowance.others, OTHERS.0)
             }

@@ -94,6 +94,12 @@ impl Editor {
             .keys()
             .map(|key| &key.1)
             .chain(provisioned)
+            .chain(
+                state
+                    .users
+                    .values()
+                    .filter_map(|user| user.access.extension.as_ref()),
+            )
             .cloned()
             .collect();
         editor.logins = state

@@ -45,7 +45,12 @@ impl RemovedContent {
             |kind: NameKind, name: &str| tenures.resumes(kind, name, version, |term| term.holder);
         let has = |extension: &Extension| resumes(NameKind::Extension, extension.as_str());
         let grants = |spec: &TokenSpec| {
-            spec.agent
+            spec.extension.iter().all(|number| {
+                tenures.resumes(NameKind::Extension, number.as_str(), version, |term| {
+                    term.custody
+                })
+            }) && spec
+                .agent
                 .iter()
                 .all(|id| resumes(NameKind::Agent, id.as_str()))
                 && spec
@@ -134,7 +139,7 @@ impl State {
         }
     }
 
-    /// Takes the voicemail and forwarding of a name that has changed hands out of use.
+    /// Takes the voicemail, forwarding and portal logins of a name that has changed hands out of use.
     pub(crate) fn retain_handed_over(
         &mut self,
         tenant: &TenantId,
@@ -157,6 +162,9 @@ impl State {
             (agent.calls, agent.talk_ms) = (0, 0);
         }
         let key = (tenant.clone(), Extension::from(handover.name));
+        if handover.kind == NameKind::Extension {
+            self.retain_portal_logins(tenant, &key.1, removal);
+        }
         if handover.kind == NameKind::Extension
             && let Some(row) = self.voicemail_pins.remove(&key)
         {
@@ -167,6 +175,18 @@ impl State {
         {
             self.retain_row(tenant, removal, RemovedContent::Forwarding(row));
             self.store_forwarding(ForwardingRow::new(key.0, key.1));
+        }
+    }
+
+    fn retain_portal_logins(&mut self, tenant: &TenantId, extension: &Extension, removal: Removal) {
+        for row in self.revoke_extension_tokens(tenant, extension) {
+            if !row.is_session {
+                self.retain_row(tenant, removal, RemovedContent::Token(row));
+            }
+        }
+        if let Some(user) = self.extension_user(tenant, extension).cloned() {
+            self.delete_user(user.name());
+            self.retain_row(tenant, removal, RemovedContent::User(Box::new(user)));
         }
     }
 

@@ -73,10 +73,7 @@ impl State {
     }
 
     /// Calls that have or had a leg to the phones of an extension, the oldest first.
-    pub(crate) fn calls_at(
-        &self,
-        extension: &TenantKey<Extension>,
-    ) -> impl Iterator<Item = &CallRow> {
+    pub fn calls_at(&self, extension: &TenantKey<Extension>) -> impl Iterator<Item = &CallRow> {
         let own = self.occupied.get(extension).into_iter().flatten().copied();
         let agents = self.stations.get(extension).into_iter().flatten();
         let served = agents.filter_map(|agent| {

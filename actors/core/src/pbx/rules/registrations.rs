@@ -90,11 +90,10 @@ impl State {
         });
     }
 
-    /// True if the token exists, and this is its agent's extension.
+    /// True if the token exists, and this is its own or its agent's extension.
     fn is_softphone_of(&self, token: TokenId, extension: &Extension) -> bool {
         let spec = self.tokens.get(&token).map(|row| &row.spec);
-        let agent = spec.and_then(|spec| self.site(&spec.tenant)?.agents.get(spec.agent.as_ref()?));
-        agent.is_some_and(|agent| agent.extension.as_ref() == Some(extension))
+        spec.and_then(|spec| spec.softphone_extension(self.site(&spec.tenant)?)) == Some(extension)
     }
 
     /// Softphones of the agent desktop stay registered, because they do not use this password.

@@ -102,7 +102,7 @@ impl State {
         self.check_scope(spec)
     }
 
-    /// Checks that the agent, client and queues of a token or user exist.
+    /// Checks that the agent, extension, client and queues of a token or user exist.
     pub(crate) fn check_scope(&self, spec: &TokenSpec) -> Result<(), Rejection> {
         if spec.role == Role::Admin {
             return Ok(());
@@ -119,6 +119,10 @@ impl State {
             && !site.clients.contains_key(client)
         {
             return Err(Rejection::NotFound(format!("client {client}")));
+        }
+        // The API explains these, so only a concurrent site change gets here.
+        if (spec.role == Role::User) != spec.extension.is_some() || !spec.has_owner_in(site) {
+            return Err(Rejection::Stale);
         }
         let mut queues = spec.queues.iter();
         match queues.find(|queue| !site.queues.contains_key(queue)) {
@@ -163,7 +167,7 @@ impl State {
             self.event(event, row.id, [("name", row.spec.name.into())]);
         }
         self.revoke_monitoring(Some(row.id));
-        if row.spec.agent.is_some() {
+        if row.spec.agent.is_some() || row.spec.extension.is_some() {
             self.drop_bindings(|_, _, binding| binding.token == Some(row.id));
         }
     }

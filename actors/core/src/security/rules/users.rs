@@ -1,8 +1,10 @@
 //! Adding users, changing their credentials, and starting and ending their sessions.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use crate::ids::TokenId;
+use crate::ids::{Extension, TenantId, TokenId};
+use crate::pbx::forwarding::ForwardingRow;
 use crate::ports::{Rows, Table};
 use crate::security::access::{AuditRow, TokenRow, TokenSpec};
 use crate::security::user::{
@@ -24,6 +26,13 @@ impl State {
             .values()
             .filter(|row| row.is_session && row.spec.name == name);
         own.map(|row| row.id).collect()
+    }
+
+    /// The portal user of an extension.
+    pub fn extension_user(&self, tenant: &TenantId, extension: &Extension) -> Option<&UserRow> {
+        self.users.values().find(|user| {
+            user.access.tenant == *tenant && user.access.extension.as_ref() == Some(extension)
+        })
     }
 
     pub(crate) fn add_user(&mut self, new: NewUser) -> Reply {
@@ -52,6 +61,12 @@ impl State {
         if let Err(refusal) = self.check_user(&user) {
             return Reply::Refused(refusal);
         }
+        let tenant = &user.access.tenant;
+        if let Some(extension) = &user.access.extension
+            && self.tenures(tenant).succession(extension, id).is_some()
+        {
+            self.store_forwarding(ForwardingRow::new(tenant.clone(), extension.clone()));
+        }
         self.event(
             "user.added",
             user.name(),
@@ -73,6 +88,7 @@ impl State {
         let name = user.name();
         let conflict = match self.users.values().find(|other| other.collides_with(user)) {
             Some(other) if other.name() == name => format!("user {name} already exists"),
+            Some(_) if user.access.extension.is_some() => return Err(Rejection::Stale),
             Some(other) if other.access.agent == user.access.agent => {
                 format!("the agent already has the user {}", other.name())
             }
@@ -153,6 +169,9 @@ impl State {
                 self.log_out_user(&user);
                 self.batch.secrets.push((user.totp_secret(), None));
                 self.delete_user(name);
+                if let Some(extension) = user.access.extension {
+                    self.vacate_extension(&user.access.tenant, extension);
+                }
                 return Reply::Done;
             }
             UserChange::Pin(pin) => {
@@ -318,12 +337,40 @@ impl State {
         }
     }
 
-    fn delete_user(&mut self, name: &str) {
+    /// Revokes the tokens of an extension whose user has left, and notes that the next one is a successor.
+    fn vacate_extension(&mut self, tenant: &TenantId, extension: Extension) {
+        self.revoke_extension_tokens(tenant, &extension);
+        let id = self.mint_id();
+        if let Some(mut row) = self.sites.get(tenant).cloned() {
+            Arc::make_mut(&mut Arc::make_mut(&mut row).tenures)
+                .vacated
+                .insert(extension, id);
+            self.sites.insert(row);
+        }
+    }
+
+    /// Returns the revoked tokens and sessions.
+    pub(crate) fn revoke_extension_tokens(
+        &mut self,
+        tenant: &TenantId,
+        extension: &Extension,
+    ) -> Vec<TokenRow> {
+        let is_own = |row: &&TokenRow| {
+            row.spec.tenant == *tenant && row.spec.extension.as_ref() == Some(extension)
+        };
+        let tokens: Vec<TokenRow> = self.tokens.values().filter(is_own).cloned().collect();
+        for row in &tokens {
+            self.revoke_token(row.id);
+        }
+        tokens
+    }
+
+    pub(crate) fn delete_user(&mut self, name: &str) {
         self.users.remove(&name.to_owned());
         self.event("user.removed", name, []);
     }
 
-    /// Removes the users of agents and clients that have left the site.
+    /// Removes the users of agents, extensions and clients that have left the site.
     pub(crate) fn reconcile_users(&mut self, site: &Site) {
         let orphans = self
             .users

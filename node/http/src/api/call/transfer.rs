@@ -39,7 +39,9 @@ pub(crate) async fn normalise_transfer(
         api::Action::CallJoin { to, by, .. } => (to.as_mut(), by),
         _ => return Ok(action),
     };
-    if reader.agent().is_some() {
+    if let Some(own) = reader.scope.extension() {
+        *by = Some(own.number.to_string());
+    } else if reader.agent().is_some() {
         *by = reader
             .own_agent()
             .and_then(|row| Some(row.extension?.to_string()));

@@ -1,4 +1,4 @@
-//! The agent desktop's directory, customer search and call history.
+//! The agent desktop's directory, customer search and call history, and the portal's state.
 
 use axum::Json;
 use axum::extract::Query;
@@ -19,6 +19,10 @@ fn search_text(query: &SearchQuery) -> Result<&str, ApiError> {
         return Err(ApiError::bad_request("the search text is too long", &next));
     }
     Ok(text)
+}
+
+pub async fn portal(reader: Reader) -> Result<Json<api::Portal>, ApiError> {
+    reader.portal().map(Json)
 }
 
 pub async fn directory(

@@ -8,6 +8,7 @@ pub mod session;
 
 routes! {
     agent_desk => session::desk,
+    portal_show => lists::portal,
     agent_directory => lists::directory,
     agent_history => lists::call_history,
     customer_search => lists::customer_search,

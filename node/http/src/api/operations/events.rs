@@ -120,7 +120,7 @@ impl Place {
         let (most, kept) = match bearer.role {
             Role::Admin => (limits::EVENT_READERS_MAX, 0),
             // One token cannot keep the others out.
-            Role::Supervisor | Role::Agent | Role::Reader => {
+            Role::Supervisor | Role::Agent | Role::Reader | Role::User => {
                 (limits::EVENT_READERS_PER_TOKEN, limits::EVENT_READERS_KEPT)
             }
         };

@@ -18,14 +18,19 @@ import { POLL_MS, connect, dial, inform, mount, redraw, refresh, store } from '.
 import { syncTools } from './desk/tools.js';
 import { Link } from './link.js';
 import { login } from './login.js';
-import { say, sayAll } from './say.js';
+import { say, sayAll, useZone } from './say.js';
 /** @import { Desk } from './desk/types.js' */
 
 const DISCOVERY_MS = 60_000;
 const CLOCK_MS = 500;
 
-/** @param {Desk} desk @param {Desk | null} previous */
-function onDesk(desk, previous) {
+async function loadDesk() {
+  const previous = store.desk;
+  /** @type {Desk} */
+  const desk = await store.link.read('/v1/desk');
+  Object.assign(store, { desk, receivedAt: Date.now() });
+  useZone(desk.timezone);
+  redraw();
   syncSoftphone(desk);
   syncConversations(desk);
   yieldToCall(desk, previous);
@@ -50,7 +55,7 @@ async function start() {
   // The failover must not hide the error of a command that it interrupted.
   const moved = () => store.notice.isError || inform(say('moved'));
   const link = new Link(token, { changed: refresh, moved });
-  connect(link, onDesk);
+  connect(link, loadDesk);
   restoreUnsaved();
   installShortcuts();
   acceptFromTabs();

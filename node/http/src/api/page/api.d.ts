@@ -490,6 +490,14 @@ export type Faq = {
   question: string;
 };
 
+export type FollowMe = {
+  confirm: boolean;
+  delay_s: number;
+  enabled: boolean;
+  numbers: Array<string>;
+  ring_s: number;
+};
+
 export type GivenNote = {
   agent: string | null;
   at: string;
@@ -540,12 +548,25 @@ export type KindField = {
   title: string;
 };
 
+export type Mailbox = {
+  busy_greeting: string | null;
+  greeting: string | null;
+  heard: number;
+  lost: number;
+  name: string;
+  new: number;
+  of: string;
+  pin_changed: boolean;
+  temporary_greeting: string | null;
+};
+
 export type Message = {
   call: string;
   customer: string | null;
   from: string;
   heard_at: string | null;
   id: string;
+  kept: boolean;
   left_at: string;
   length_ms: number;
   lost: boolean;
@@ -586,6 +607,27 @@ export type NextCall = {
   at: string;
   campaign: string | null;
   why: string | null;
+};
+
+export type Portal = {
+  calls: Array<PortalCall>;
+  do_not_disturb: boolean;
+  extension: string;
+  follow_me: FollowMe;
+  forwards: Record<string, string>;
+  mailboxes: Array<Mailbox>;
+  name: string;
+  no_answer_ms: number;
+  reachable: boolean;
+  timezone: string;
+};
+
+export type PortalCall = {
+  id: string;
+  leg: string;
+  name: string | null;
+  number: string | null;
+  state: string;
 };
 
 export type QualityContext = {

@@ -166,7 +166,7 @@ pub async fn quality_context(reader: Reader) -> Result<Json<api::QualityContext>
                 .iter()
                 .any(|queue| card.applies_to(site.client_of_queue(queue))),
             AccessScope::Client(part) => card.applies_to(Some(&part.name)),
-            AccessScope::Agent(..) => false,
+            AccessScope::Agent(..) | AccessScope::Extension(_) => false,
         });
     Ok(Json(api::QualityContext {
         name: reader.name.clone(),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::ids::{AgentId, ClientName, QueueName, TenantId};
+use strowger_core::ids::{AgentId, ClientName, Extension, QueueName, TenantId};
 use strowger_core::limits::{DAY_MS, TOKEN_MS_MAX};
 use strowger_core::security::access::{Author, Role, TokenRow, TokenSpec};
 use strowger_core::state::command::{Command, Reply};
@@ -81,8 +81,12 @@ pub(crate) fn token_spec(
 ) -> Result<TokenSpec, ApiError> {
     let role = Role::from_name(&wish.role).ok_or_else(|| {
         let what = format!("invalid role \"{}\"", wish.role);
-        ApiError::bad_request(what, "use admin, supervisor, agent or reader")
+        ApiError::bad_request(what, "use admin, supervisor, agent, reader or user")
     })?;
+    if (role == Role::User) != wish.extension.is_some() {
+        let what = "the role user needs an extension, and no other role takes one";
+        return Err(ApiError::bad_request(what, next));
+    }
     let client = wish
         .client
         .map(ClientName::from)
@@ -101,6 +105,7 @@ pub(crate) fn token_spec(
         hash: secret_hash(secret),
         client,
         is_client_admin,
+        extension: wish.extension.map(Extension::from),
     };
     spec.validate()
         .map_err(|what| ApiError::bad_request(strowger_api::reword(&what), next))?;
@@ -121,6 +126,7 @@ fn shown(row: &TokenRow) -> api::Token {
         role: spec.role_name().to_owned(),
         tenant: spec.tenant.to_string(),
         agent: spec.agent.as_ref().map(ToString::to_string),
+        extension: spec.extension.as_ref().map(ToString::to_string),
         queues: spec.queues.iter().map(ToString::to_string).collect(),
         client: spec.client.as_ref().map(ToString::to_string),
         created_at: row.created_at.rfc3339(),

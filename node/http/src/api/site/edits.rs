@@ -335,7 +335,7 @@ fn editor(context: &NodeContext) -> Result<Editor, ApiError> {
         AccessScope::Everything => (None, None),
         AccessScope::Queues(queues, _) => (Some(queues), None),
         AccessScope::Client(part) => (Some(part.queues), Some(part.name)),
-        AccessScope::Agent(..) => {
+        AccessScope::Agent(..) | AccessScope::Extension(_) => {
             return Err(context.forbid(&bearer, "may not change the configuration"));
         }
     };

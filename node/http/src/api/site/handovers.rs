@@ -32,7 +32,7 @@ pub(super) async fn check(
 ) -> Result<Vec<String>, ApiError> {
     let tenures = context.state.read().tenures_after(site, rollback);
     let handovers: Vec<NameHandover<'_>> = tenures.name_handovers(base + 1).collect();
-    let mut warnings = Vec::new();
+    let mut warnings = displaced_users(&context.state.read(), site, &handovers);
     for handover in handovers {
         let (kind, name) = (handover.kind.as_str(), handover.name);
         let is_reuse = handover.is_reuse() && rollback.is_none();
@@ -70,6 +70,19 @@ pub(super) async fn check(
         }
     }
     Ok(warnings)
+}
+
+/// Warns of portal users whose extension stays, but passes to an agent or another client.
+fn displaced_users(state: &State, site: &Site, handovers: &[NameHandover<'_>]) -> Vec<String> {
+    let warnings = state.users.values().filter_map(|user| {
+        let (name, number) = (user.name(), user.access.extension.as_ref()?);
+        let has_passed = !user.access.has_owner_in(site)
+            || handovers.iter().any(|one| one.kind == NameKind::Extension && one.name == number.as_str());
+        (has_passed && site.extensions.contains_key(number)).then(|| {
+            format!("user {name} is removed, because extension {number} changes hands; `strowger site rollback` restores the user")
+        })
+    });
+    warnings.collect()
 }
 
 fn id_range(term: &NameTerm) -> Option<Range<u64>> {

@@ -97,6 +97,7 @@ impl AccessScope {
         match self {
             Self::Everything => seen.is_all = true,
             Self::Client(part) => seen.client = Some(part.clone()),
+            Self::Extension(_) => {}
             Self::Agent(own, _) => {
                 let owners = site.map(|site| site.owners_of(own)).unwrap_or_default();
                 seen.owners.extend(owners);

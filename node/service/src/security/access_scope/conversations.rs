@@ -20,7 +20,7 @@ impl AccessScope {
             Self::Queues(queues, _) => {
                 !matches!(row.phase, ConversationPhase::Closed(..)) && queues.contains(&row.queue)
             }
-            Self::Everything | Self::Client(_) => false,
+            Self::Everything | Self::Client(_) | Self::Extension(_) => false,
         };
         is_current || self.sees_attributed(row.id.0, row.attribution())
     }
@@ -33,6 +33,7 @@ impl AccessScope {
     ) -> bool {
         let has_queue = |name: &str| self.has_queue(&QueueName::from(name));
         match self {
+            Self::Extension(_) => false,
             Self::Agent(own, _) => field("agent") == Some(own.as_str()),
             Self::Everything | Self::Queues(..) => field("queue").is_some_and(has_queue),
             Self::Client(part) => {

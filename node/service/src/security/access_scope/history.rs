@@ -141,7 +141,7 @@ impl AccessScope {
 
     fn history(&self) -> Option<&HistoryAccess> {
         match self {
-            Self::Everything => None,
+            Self::Everything | Self::Extension(_) => None,
             Self::Queues(_, history)
             | Self::Agent(_, history)
             | Self::Client(ClientScope { history, .. }) => Some(history),

@@ -1,12 +1,13 @@
 //! Access scope.
 //!
 //! Which things of the exchange an access token sees: all of them, those of its queues, of its client
-//! company, or of its agent. Lists, figures, records and events are all narrowed here.
+//! company, of its agent or of its extension. Lists, figures, records and events are all narrowed here.
 //!
 //! Pure functions of the state. The operations a role may use are in `operations` in `node/context`.
 
 mod cases;
 mod conversations;
+mod extension;
 mod history;
 mod reviews;
 mod withheld;
@@ -37,6 +38,7 @@ use crate::view::operations::alarms::{Finding, strip_help_text};
 
 pub use self::cases::{CaseScope, current_customer};
 pub use self::conversations::customers_in_inbox;
+pub use self::extension::ExtensionScope;
 pub use self::history::{HistoryAccess, event_id};
 pub use self::withheld::{ANONYMOUS, WithheldNumbers};
 
@@ -53,6 +55,8 @@ pub enum AccessScope {
     Client(ClientScope),
     /// This agent: state, calls and records, and the customer of the present talk.
     Agent(AgentId, Arc<HistoryAccess>),
+    /// This extension: its calls, voicemail and forwarding.
+    Extension(ExtensionScope),
 }
 
 /// The part of an exchange that belongs to a client company.
@@ -116,6 +120,9 @@ impl AccessScope {
     /// The things that a token sees.
     pub fn for_token(state: &State, token: &TokenRow) -> Self {
         let spec = &token.spec;
+        if let Some(number) = &spec.extension {
+            return Self::Extension(ExtensionScope::new(state, number, token));
+        }
         match (&spec.agent, &spec.client) {
             (Some(agent), _) => Self::agent_scope(state, agent, token),
             (None, Some(client)) => Self::client_scope(state, client, spec.is_client_admin),
@@ -132,7 +139,7 @@ impl AccessScope {
                 *self = Self::queue_scope(state, queues, history.issued)
             }
             // The token of a replaced agent is revoked.
-            Self::Everything | Self::Agent(..) => {}
+            Self::Everything | Self::Agent(..) | Self::Extension(_) => {}
         }
     }
 
@@ -161,7 +168,7 @@ impl AccessScope {
     pub fn client(&self) -> Option<&ClientName> {
         match self {
             Self::Client(part) => Some(&part.name),
-            Self::Everything | Self::Queues(..) | Self::Agent(..) => None,
+            Self::Everything | Self::Queues(..) | Self::Agent(..) | Self::Extension(_) => None,
         }
     }
 
@@ -184,6 +191,7 @@ impl AccessScope {
         match thing {
             ScopedResource::Agent(name) => match self {
                 Self::Agent(own, _) => own.as_str() == name,
+                Self::Extension(_) => false,
                 Self::Everything | Self::Queues(..) | Self::Client(_) => {
                     let is_staff = spec_of(state, name).is_some_and(|spec| self.has_staff(spec));
                     let rows = state
@@ -209,7 +217,10 @@ impl AccessScope {
                 row.is_none_or(|row| self.had_queue(&row.queue, row.id.0))
             }
             ScopedResource::Customer(id) => self.has_customer(state, id),
-            ScopedResource::Extension(number) => self.has_extension(state, number),
+            ScopedResource::Extension(number) => match self.extension() {
+                Some(own) => own.number.as_str() == number,
+                None => self.has_extension(state, number),
+            },
         }
     }
 
@@ -228,6 +239,7 @@ impl AccessScope {
                     Self::Everything => true,
                     Self::Queues(..) | Self::Client(_) => self.has_staff(spec),
                     Self::Agent(own, _) => own == id,
+                    Self::Extension(_) => false,
                 }
         })
     }
@@ -331,6 +343,7 @@ impl AccessScope {
             Self::Client(part) => {
                 part.owned_row(id, attribution.client, attribution.routed_queues())
             }
+            Self::Extension(_) => false,
             Self::Agent(own, _) => {
                 attribution.has_agent(own.as_str())
                     && self.sees_own_row(id, attribution.client, |scope| {
@@ -359,6 +372,7 @@ impl AccessScope {
             Self::Client(part) => {
                 part.owned_row(row.call.0, attribution.client, attribution.inbound_queues())
             }
+            Self::Extension(_) => false,
             Self::Agent(own, _) => {
                 attribution.has_agent(own.as_str())
                     && self.sees_own_row(row.call.0, attribution.client, |scope| {
@@ -380,7 +394,7 @@ impl AccessScope {
                 .queues
                 .iter()
                 .any(|queue| self.had_queue(queue, call.0)),
-            Self::Client(_) => false,
+            Self::Client(_) | Self::Extension(_) => false,
             Self::Agent(own, _) => {
                 training.agent == *own
                     && self.sees_own_row(call.0, None, |scope| scope.sees_training(call, training))
@@ -400,6 +414,7 @@ impl AccessScope {
                 queue.is_some_and(|queue| self.has_queue(queue))
             }
             Self::Client(part) => site.client_of_campaign(spec) == Some(&part.name),
+            Self::Extension(_) => false,
             Self::Agent(own, _) => {
                 let agent = site.agents.get(own);
                 agent.is_some_and(|agent| spec.admits_agent(own, agent))
@@ -427,7 +442,7 @@ impl AccessScope {
             Self::Everything => true,
             Self::Queues(queues, _) => queues.contains(queue),
             Self::Client(part) => part.queues.contains(queue),
-            Self::Agent(..) => false,
+            Self::Agent(..) | Self::Extension(_) => false,
         }
     }
 
@@ -445,6 +460,9 @@ impl AccessScope {
     pub fn has_call(&self, state: &State, call: &CallRow) -> bool {
         if let Some(training) = &call.training {
             return self.sees_training(call.id, training);
+        }
+        if let Self::Extension(own) = self {
+            return own.legs(call).next().is_some();
         }
         let Self::Agent(own, _) = self else {
             let attribution = state.live_attribution(call);
@@ -482,6 +500,9 @@ impl AccessScope {
     /// whom the agent has put on hold.
     pub fn controls_consult(&self, state: &State, call: &CallRow) -> bool {
         let asks = call.consulting_leg().and_then(|leg| call.leg(leg));
+        if let Self::Extension(own) = self {
+            return asks.is_some_and(|asks| own.legs(call).any(|leg| leg.id == asks.id));
+        }
         let (Self::Agent(own, _), Some(asks)) = (self, asks) else {
             return true;
         };
@@ -500,6 +521,7 @@ impl AccessScope {
                 let mut calls = state.calls.values().filter(|call| is_with(call));
                 calls.any(|call| self.has_call(state, call))
             }
+            Self::Extension(_) => false,
             Self::Agent(own, _)
                 if customers_in_inbox(state, own)
                     .iter()
@@ -682,7 +704,7 @@ impl EventScopeFilter {
     /// True if the event is not hidden. `id` is its [`event_id`].
     pub fn sees(&mut self, state: &State, id: u64, event: &EventRow) -> bool {
         let family = event.kind.split('.').next().unwrap_or_default();
-        if self.is_of_customers(event) {
+        if self.is_of_customers(event) || self.scope.extension().is_some() {
             return false;
         }
         if self.scope.is_unrestricted() {
@@ -725,7 +747,7 @@ impl EventScopeFilter {
                     agent.is_some_and(|agent| self.scope.sees(state, agent))
                 }
                 AccessScope::Client(part) => field("client") == Some(part.name.as_str()),
-                AccessScope::Everything | AccessScope::Queues(..) => {
+                AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Extension(_) => {
                     let queue = field("queue").map(ScopedResource::Queue);
                     queue.is_some_and(|queue| self.scope.sees(state, queue))
                 }

@@ -35,6 +35,7 @@ impl AccessScope {
                 .chain(&work.trainee_queues)
                 .any(|queue| self.had_queue(queue, id)),
             Self::Client(part) => !work.is_shared && part.owned_row(id, client, std::iter::empty()),
+            Self::Extension(_) => false,
             Self::Agent(own, _) => {
                 work.agent == *own && self.sees_own_row(id, client, |scope| scope.sees_work(work))
             }
@@ -48,6 +49,7 @@ impl AccessScope {
             Self::Everything => return true,
             Self::Queues(..) => score.queue.iter().any(|queue| self.has_queue(queue)),
             Self::Client(part) => score.client.as_ref() == Some(&part.name),
+            Self::Extension(_) => false,
             Self::Agent(own, _) => score.agent == *own,
         };
         may_see && self.sees_score_at(scored_contact(rows, score), score)
@@ -59,6 +61,7 @@ impl AccessScope {
             Self::Everything => true,
             Self::Queues(..) => score.queue.iter().any(|queue| self.had_queue(queue, id)),
             Self::Client(part) => part.owned_row(id, client, std::iter::empty()),
+            Self::Extension(_) => false,
             Self::Agent(own, _) => {
                 score.agent == *own
                     && self.sees_own_row(id, client, |scope| scope.sees_score_at(id, score))
@@ -73,6 +76,7 @@ impl AccessScope {
                 field("queue").is_some_and(|queue| queues.contains(&QueueName::from(queue)))
             }
             Self::Client(part) => field("client") == Some(part.name.as_str()),
+            Self::Extension(_) => false,
             Self::Agent(own, _) => {
                 field("agent") == Some(own.as_str())
                     && self.can_work_for(field("client").map(ClientName::from).as_ref())

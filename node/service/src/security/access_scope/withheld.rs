@@ -1,4 +1,4 @@
-//! Withheld caller IDs (CLIR). Agents see them neither on the phone nor through the API.
+//! Withheld caller IDs (CLIR). Agents and portal users see them neither on the phone nor through the API.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -21,7 +21,7 @@ pub struct WithheldNumbers(Vec<String>);
 impl AccessScope {
     /// True if withheld caller IDs are hidden.
     pub fn hides_withheld(&self) -> bool {
-        matches!(self, Self::Agent(..))
+        matches!(self, Self::Agent(..) | Self::Extension(_))
     }
 
     /// The hidden numbers of a live call.

@@ -5,6 +5,7 @@
 pub(crate) mod agent_scripts;
 pub(crate) mod card;
 pub(crate) mod current_customer;
+pub(crate) mod portal;
 pub mod screen_pop;
 pub(crate) mod secure_dtmf;
 

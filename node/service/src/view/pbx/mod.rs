@@ -16,14 +16,14 @@ use strowger_core::state::State;
 
 use super::count;
 
-fn follow_me(settings: &FollowMe) -> Option<api::FollowMe> {
-    (*settings != FollowMe::default()).then(|| api::FollowMe {
+pub(crate) fn follow_me(settings: &FollowMe) -> api::FollowMe {
+    api::FollowMe {
         enabled: settings.enabled,
         numbers: settings.numbers.clone(),
         delay_s: settings.delay_ms / 1_000,
         ring_s: settings.ring_ms / 1_000,
         confirm: settings.confirm,
-    })
+    }
 }
 
 /// Registered contacts.
@@ -65,7 +65,9 @@ pub fn extensions(state: &State) -> Vec<api::ExtensionInfo> {
             let unanswered = forwarding.filter(|row| row.no_answer.is_some());
             api::ExtensionInfo {
                 forwards: forwards.collect(),
-                follow_me: forwarding.and_then(|row| follow_me(&row.follow_me)),
+                follow_me: forwarding
+                    .filter(|row| row.follow_me != FollowMe::default())
+                    .map(|row| follow_me(&row.follow_me)),
                 no_answer_ms: unanswered.map(|row| row.no_answer_ms),
                 do_not_disturb: forwarding.is_some_and(|row| row.do_not_disturb),
                 // Events tell that, not the state.

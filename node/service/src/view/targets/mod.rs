@@ -22,7 +22,7 @@ impl AccessScope {
         match self {
             Self::Everything => true,
             Self::Queues(own, _) => !spec.goal.queues.is_empty() && spec.goal.queues.is_subset(own),
-            Self::Client(_) | Self::Agent(..) => false,
+            Self::Client(_) | Self::Agent(..) | Self::Extension(_) => false,
         }
     }
 

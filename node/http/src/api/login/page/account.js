@@ -34,8 +34,9 @@ function badge(id, state) {
 async function refresh() {
   const { name, role, user } = await send('GET', '/v1/session');
   const hasPassword = user?.login === 'password';
+  const hasPhone = ['agent', 'user'].includes(role);
   element('name').textContent = name;
-  element('role').textContent = translate(role);
+  element('role').textContent = translate(role === 'user' ? 'portal_user' : role);
   field('user').defaultValue = name;
   element('pin-help').textContent = translate('pin_help', user?.agent_number);
   // The CLI's default port is not the browser's.
@@ -44,17 +45,18 @@ async function refresh() {
   badge('totp-state', user?.totp ? 'on' : 'off');
   badge('pin-state', user?.pin ?? 'unset');
   show({
+    portal: role === 'user',
     desktop: role === 'agent',
-    wallboard: role !== 'agent',
-    reports: role !== 'agent',
-    reviews: role !== 'reader',
+    wallboard: !hasPhone,
+    reports: !hasPhone,
+    reviews: !['reader', 'user'].includes(role),
     'password-card': hasPassword,
     'totp-card': hasPassword,
     'totp-begin': !user?.totp && !secret,
     'totp-enable': secret,
     'totp-disable': user?.totp,
     'pin-card': user?.agent_number,
-    'terminal-card': role !== 'agent' || !hasPassword,
+    'terminal-card': !hasPhone || !hasPassword,
     'copy-token': user?.login === 'sso',
   });
 }

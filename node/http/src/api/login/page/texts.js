@@ -26,6 +26,8 @@ export const texts = {
   supervisor: ['Supervisor', '主管'],
   agent: ['Agent', '坐席'],
   reader: ['Read-only', '只读'],
+  portal: ['User portal', '用户门户'],
+  portal_user: ['User', '用户'],
   desktop: ['Agent desktop', '坐席桌面'],
   wallboard: ['Wallboard', '监控大屏'],
   reports: ['Reports', '报表'],

@@ -4,19 +4,17 @@ import { clock, language, say } from '../say.js';
 import { Buttons, showShortcuts } from './actions.js';
 import { inbox } from './inbox.js';
 import { dismissMessages, unreadMessages } from './notifications.js';
-import { openSettings, switchLanguage } from './settings.js';
+import { switchLanguage } from './session.js';
+import { openSettings } from './settings.js';
 import { isConnected, isMuted, untrackedCall } from './softphone.js';
 import { headline, partyName, stageName, stageOf } from './stage.js';
-import { POLL_MS, inform, now, send, store } from './store.js';
-import { Button, Icon, IconButton, Lines, html, joined } from './ui.js';
+import { OFFLINE_MS, inform, now, send, store } from './store.js';
+import { Button, Icon, IconButton, Lines, Notice, html, joined } from './ui.js';
 /** @import { Desk, Stage } from './types.js' */
-
-const OFFLINE_MS = POLL_MS + 1500;
 
 /** @param {Desk} desk */
 export function Header(desk) {
   const stage = stageOf(desk);
-  const { text, isError } = store.notice;
   return html`
     <header>
       <div class="top-bar">
@@ -27,13 +25,7 @@ export function Header(desk) {
           <span id="timer">${timerText(desk, stage)}</span>
         </span>
         ${Buttons(desk, 'state')}
-        <div id="notice" role="alert">
-          ${text && html`
-            <p class=${isError ? 'error' : ''}>
-              ${isError && Icon('triangle-alert')}<span>${text}</span>
-              ${IconButton('x', say('key_dismiss'), () => inform(''))}
-            </p>`}
-        </div>
+        ${Notice(store.notice, () => inform(''))}
         ${Buttons(desk, 'help')}
         ${Button(language === 'zh' ? 'English' : '中文', switchLanguage, { id: 'language', tone: 'quiet' })}
         ${IconButton('keyboard', say('key_shortcuts'), () => showShortcuts(desk))}

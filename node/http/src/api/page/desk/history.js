@@ -1,11 +1,10 @@
-// The agent's own call history.
+// The user's own call history.
 
 import { appointment, clock, say } from '../say.js';
-import { DialButton } from './customers.js';
 import { Search } from './search.js';
 import { store } from './store.js';
 import { Button, Empty, Failure, Icon, Lines, html, joined } from './ui.js';
-/** @import { Desk, PastCall } from './types.js' */
+/** @import { DialControl, PastCall } from './types.js' */
 
 const ICONS = { in: 'phone-incoming', out: 'phone-outgoing', missed: 'phone-missed' };
 
@@ -22,8 +21,8 @@ export function loadHistory(cursor = '') {
   return pages.load();
 }
 
-/** @param {Desk} desk @param {PastCall} call */
-const Row = (desk, { call, at, kind, number, name, queue, talk_ms: talked, outcome, note }) => html`
+/** @param {DialControl} DialButton @param {PastCall} call */
+const Row = (DialButton, { call, at, kind, number, name, queue, talk_ms: talked, outcome, note }) => html`
   <li key=${call}>
     <span class="avatar ${kind}">${Icon(ICONS[kind])}</span>
     ${Lines(
@@ -32,14 +31,14 @@ const Row = (desk, { call, at, kind, number, name, queue, talk_ms: talked, outco
       joined(name && number, queue, outcome),
       note,
     )}
-    ${DialButton(desk, number)}
+    ${DialButton(number)}
   </li>`;
 
-/** @param {Desk} desk */
-export function HistoryTab(desk) {
+/** @param {DialControl} DialButton */
+export function HistoryTab(DialButton) {
   if (!pages.result) return Failure(pages.error);
   const { calls, next } = pages.result;
   return html`
-    <ul class="list">${calls.map((call) => Row(desk, call))}</ul>
+    <ul class="list">${calls.map((call) => Row(DialButton, call))}</ul>
     ${next ? Button(say('history_more'), () => loadHistory(next)) : !calls.length && Empty('clock', say('no_history'))}`;
 }

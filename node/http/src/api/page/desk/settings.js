@@ -1,27 +1,12 @@
-// The settings dialog, and logout.
+// The settings dialog.
 
-import { logOut } from '../login.js';
-import { changeLanguage, say } from '../say.js';
-import { flushAll } from './autosave.js';
+import { say } from '../say.js';
 import { registerTelHandler } from './click-to-dial.js';
-import { confirm, openDialog } from './dialog.js';
+import { openDialog } from './dialog.js';
 import { areShortcutsOn } from './keyboard.js';
 import { PhoneSettings } from './phone-panel.js';
-import { softphone, stop } from './softphone.js';
-import { attempt, redraw, store } from './store.js';
+import { leave } from './session.js';
 import { Button, html } from './ui.js';
-
-async function leave() {
-  if (softphone.call && !(await confirm(say('ends_call'), say('log_out')))) return;
-  if (softphone.call) stop();
-  await flushAll();
-  await attempt(() => logOut(store.link));
-}
-
-export function switchLanguage() {
-  changeLanguage();
-  redraw();
-}
 
 const toggleShortcuts = () => localStorage.setItem('shortcuts', areShortcutsOn() ? 'off' : 'on');
 

@@ -2,27 +2,28 @@
 
 import { Link, Refused, Silent } from '../link.js';
 import { loseToken } from '../login.js';
-import { say, useZone } from '../say.js';
+import { say } from '../say.js';
 import { render } from '../vendor/preact.js';
 /** @import { Command, Desk } from './types.js' */
 
 /** Queues change without an event for the agent, and a silent node has to be detected. */
 export const POLL_MS = 2000;
+export const OFFLINE_MS = POLL_MS + 1500;
 const NOTICE_MS = 8000;
 
 export const store = {
   link: new Link(''),
   /** @type {Desk | null} */
   desk: null,
-  /** When `desk` arrived, by this computer's clock. */
+  /** When the page's state arrived, by this computer's clock. */
   receivedAt: 0,
   notice: { text: '', isError: false },
 };
 
 /** @type {() => unknown} */
 let root = () => null;
-/** @type {(desk: Desk, previous: Desk | null) => void} */
-let onDesk = () => {};
+/** Reads the page's state. */
+let load = async () => {};
 let isRenderDue = false;
 let isRefreshDue = false;
 let isRefreshing = false;
@@ -33,10 +34,10 @@ export function mount(component) {
   root = component;
 }
 
-/** @param {Link} link @param {typeof onDesk} listener */
-export function connect(link, listener) {
+/** @param {Link} link @param {typeof load} loader */
+export function connect(link, loader) {
   store.link = link;
-  onDesk = listener;
+  load = loader;
 }
 
 /** Renders in a microtask, because browsers throttle the timers and frames of a hidden tab. */
@@ -61,7 +62,7 @@ export const hasFocus = (id) => document.activeElement?.id === id;
 /** The cluster's time in milliseconds. @param {Desk} desk */
 export const now = (desk) => Date.parse(desk.at) + Date.now() - store.receivedAt;
 
-/** Reads the desk. Events that arrive meanwhile are coalesced into one more read. */
+/** Reloads the state. Events that arrive meanwhile are coalesced into one more read. */
 export async function refresh() {
   isRefreshDue = true;
   if (isRefreshing) return;
@@ -69,13 +70,7 @@ export async function refresh() {
   while (isRefreshDue) {
     isRefreshDue = false;
     try {
-      const previous = store.desk;
-      /** @type {Desk} */
-      const desk = await store.link.read('/v1/desk');
-      Object.assign(store, { desk, receivedAt: Date.now() });
-      useZone(desk.timezone);
-      redraw();
-      onDesk(desk, previous);
+      await load();
     } catch (error) {
       if (error instanceof Refused && error.status === 401) await loseToken(store.link.node);
       else if (!(error instanceof Silent)) warn(describe(error));

@@ -1,7 +1,7 @@
 // The tabs beside the workspace: directory, customer search, call history, voicemail and FAQ.
 
 import { say } from '../say.js';
-import { CustomersTab, clearCustomers } from './customers.js';
+import { CustomersTab, DialButton, clearCustomers } from './customers.js';
 import { DirectoryTab, directory } from './directory.js';
 import { FaqTab, faq } from './faq.js';
 import { HistoryTab, loadHistory } from './history.js';
@@ -16,8 +16,8 @@ const PRESENCE_MS = 5000;
 const TABS = {
   directory: { icon: 'book-user', view: DirectoryTab, load: () => directory.load() },
   customers: { icon: 'user-search', view: CustomersTab },
-  history: { icon: 'clock', view: HistoryTab, load: () => loadHistory() },
-  voicemail: { icon: 'voicemail', view: VoicemailTab, load: () => voicemail.load() },
+  history: { icon: 'clock', view: (desk) => HistoryTab((number) => DialButton(desk, number)), load: () => loadHistory() },
+  voicemail: { icon: 'voicemail', view: (desk) => VoicemailTab((number) => DialButton(desk, number)), load: () => voicemail.load() },
   faq: { icon: 'book-open', view: FaqTab, load: () => faq.load() },
 };
 

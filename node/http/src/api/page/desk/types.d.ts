@@ -27,6 +27,10 @@ export type Destination = Partial<api.DeskDestination> & Pick<api.DeskDestinatio
 export type Directory = api.DeskDirectory;
 export type PastCall = api.DeskPastCall & { kind: 'in' | 'out' | 'missed' };
 export type Voicemail = api.Message;
+export type Portal = api.Portal;
+export type PortalCall = api.PortalCall;
+/** Renders the button that calls a number back. */
+export type DialControl = (number: string | null) => unknown;
 export type SipAccount = api.DeskPhone;
 export type Reply = Pick<api.NewConversationMessage, 'id' | 'text' | 'attachments' | 'note'>;
 export type CaseEdits = Partial<api.CaseWish>;

@@ -48,6 +48,15 @@ export const Button = (label, onClick, { id, icon, key, tone, pressed } = {}) =>
 export const IconButton = (icon, label, onClick) =>
   html`<button type="button" class="icon" title=${label} aria-label=${label} onClick=${onClick}>${Icon(icon)}</button>`;
 
+/** @param {{text: string, isError: boolean}} notice @param {() => unknown} dismiss */
+export const Notice = ({ text, isError }, dismiss) => html`
+  <div id="notice" role="alert">
+    ${text && html`
+      <p class=${isError ? 'error' : ''}>
+        ${isError && Icon('triangle-alert')}<span>${text}</span>${IconButton('x', say('key_dismiss'), dismiss)}
+      </p>`}
+  </div>`;
+
 /** A titled card. @param {string} id @param {string} title @param {unknown} body @param {unknown} [aside] */
 export const Panel = (id, title, body, aside) => html`
   <section key=${id} id=${id} class="panel">

@@ -1,12 +1,11 @@
-// The voicemail box of the agent's extension, and those that it shares.
+// The voicemail box of the user's extension, and those that it shares.
 
 import { appointment, clock, say } from '../say.js';
-import { DialButton } from './customers.js';
 import { confirm } from './dialog.js';
 import { Search } from './search.js';
 import { attempt, store } from './store.js';
 import { Empty, Failure, IconButton, Lines, html, joined } from './ui.js';
-/** @import { Desk, Voicemail } from './types.js' */
+/** @import { DialControl, Voicemail } from './types.js' */
 
 /** The messages, newest first; null without a voicemail box. @type {Search<Voicemail[]>} */
 export const voicemail = new Search(async () => {
@@ -27,10 +26,16 @@ export function stopPlayback() {
 
 /** An audio element cannot send the bearer token, so the file is downloaded first. @param {string} id */
 const play = (id) => attempt(async () => {
-  const audio = await store.link.search(`/v1/messages/${id}/sound`);
+  const audio = await store.link.download(`/v1/messages/${id}/sound`);
   stopPlayback();
   playing = { id, url: URL.createObjectURL(audio) };
 });
+
+/** @param {string} id @param {boolean} isKept */
+async function keep(id, isKept) {
+  await attempt(() => store.link.write(isKept ? 'PUT' : 'DELETE', `/v1/messages/${id}/keep`, undefined, true));
+  voicemail.load();
+}
 
 /** @param {string} id */
 async function remove(id) {
@@ -39,23 +44,24 @@ async function remove(id) {
   voicemail.load();
 }
 
-/** @param {Desk} desk @param {Voicemail} message */
-const Row = (desk, { id, from, left_at: at, length_ms: length, heard_at: heard, lost }) => html`
+/** @param {DialControl} DialButton @param {Voicemail} message */
+const Row = (DialButton, { id, from, left_at: at, length_ms: length, heard_at: heard, lost, kept }) => html`
   <li key=${id} class="wraps">
     ${Lines(
       [from === 'anonymous' ? say('no_number') : from, ' ', !heard && html`<span class="chip">${say('new')}</span>`],
-      joined(appointment(at), lost ? say('voicemail_lost') : clock(length)),
+      joined(appointment(at), lost ? say('voicemail_lost') : clock(length), kept && say('voicemail_kept')),
     )}
     ${!lost && IconButton('play', say('play'), () => play(id))}
-    ${DialButton(desk, from)}
+    ${DialButton(from)}
+    ${IconButton(kept ? 'undo-2' : 'star', say(kept ? 'voicemail_unkeep' : 'voicemail_keep'), () => keep(id, !kept))}
     ${IconButton('trash', say('delete'), () => remove(id))}
     ${playing?.id === id && html`<audio controls autoplay src=${playing.url} />`}
   </li>`;
 
-/** @param {Desk} desk */
-export function VoicemailTab(desk) {
+/** @param {DialControl} DialButton */
+export function VoicemailTab(DialButton) {
   const { result, error, isStale } = voicemail;
   if (error || isStale) return Failure(error);
   if (!result?.length) return Empty('voicemail', say(result ? 'no_voicemail' : 'no_mailbox'));
-  return html`<ul class="list">${result.map((message) => Row(desk, message))}</ul>`;
+  return html`<ul class="list">${result.map((message) => Row(DialButton, message))}</ul>`;
 }

@@ -91,6 +91,7 @@ async fn home(Bypass(context): Bypass, headers: HeaderMap) -> Redirect {
     Redirect::to(match bearer.map(|bearer| bearer.role) {
         None => "/login",
         Some(Role::Agent) => "/agent",
+        Some(Role::User) => "/portal",
         Some(Role::Reader) => "/wall",
         Some(Role::Admin | Role::Supervisor) => "/account",
     })

@@ -53,6 +53,7 @@ pub(super) fn view(user: &UserRow, sessions: u64, now: TimeMs) -> api::User {
         name: access.name.clone(),
         role: access.role_name().to_owned(),
         agent: access.agent.as_ref().map(ToString::to_string),
+        extension: access.extension.as_ref().map(ToString::to_string),
         queues: access.queues.iter().map(ToString::to_string).collect(),
         client: access.client.as_ref().map(ToString::to_string),
         login: login.to_owned(),
@@ -81,13 +82,17 @@ pub async fn add(
             "finish upgrading all nodes",
         ));
     }
+    let warning = reader.check_succession(&new.access)?;
     let name = new.access.name.clone();
     set_audit_target(&format!("{name} ({})", new.access.role_name()));
     reader.commit(&Command::UserAdd(Box::new(new))).await?;
     reader
         .wait_applied::<UserRow>(&name, |row| row.is_some())
         .await;
-    Ok(Json(invitation(&reader, &headers, name, &secret)))
+    Ok(Json(api::UserInvitation {
+        warning,
+        ..invitation(&reader, &headers, name, &secret)
+    }))
 }
 
 fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<NewUser, ApiError> {
@@ -126,6 +131,7 @@ fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<New
         role: request.role,
         name,
         agent: request.agent.or(is_agent.then_some(request.name)),
+        extension: request.extension,
         queues: request.queues,
         client: request.client,
         days: None,
@@ -225,6 +231,7 @@ fn invitation(
         user,
         link,
         expires_at,
+        warning: None,
         agent_number,
     }
 }

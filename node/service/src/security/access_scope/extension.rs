@@ -1,0 +1,79 @@
+//! The scope of a portal user: one extension, without the rows of its other holders.
+
+use std::sync::Arc;
+
+use strowger_core::call::{CallRow, DesiredLegState, LegRole, LegRow};
+use strowger_core::ids::Extension;
+use strowger_core::security::access::TokenRow;
+use strowger_core::security::tenure::{NameKind, Tenures};
+use strowger_core::state::State;
+use strowger_core::voicemail::mailbox::VoicemailRow;
+
+use super::{AccessScope, history};
+
+/// An extension, for the time that it has been the user's.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExtensionScope {
+    /// Its number.
+    pub number: Extension,
+    /// Lower ids are a predecessor's.
+    since: u64,
+    tenures: Arc<Tenures>,
+}
+
+impl ExtensionScope {
+    pub(super) fn new(state: &State, number: &Extension, token: &TokenRow) -> Self {
+        let tenures = state.tenures(&token.spec.tenant);
+        let since = tenures.succession(number, history::issue_id(state, token));
+        Self {
+            number: number.clone(),
+            since: since.unwrap_or(0),
+            tenures,
+        }
+    }
+
+    /// True if the extension was the user's when this id was minted.
+    pub fn held_at(&self, id: u64) -> bool {
+        let (kind, name) = (NameKind::Extension, self.number.as_str());
+        id >= self.since
+            && self.tenures.has_custody_of(kind, name, id)
+            && self
+                .tenures
+                .term_at(kind, name, id)
+                .is_none_or(|term| !term.ownership.has_kind(NameKind::Agent))
+    }
+
+    /// The user's active legs. The queue and campaign calls of an agent who hot-desks there have none.
+    pub fn legs<'c>(&self, call: &'c CallRow) -> impl Iterator<Item = &'c LegRow> {
+        let is_agents = call.task.is_some() && call.from.extension.as_ref() == Some(&self.number);
+        call.legs.iter().filter(move |leg| {
+            let extension = match &leg.role {
+                LegRole::Caller => call.from.extension.as_ref(),
+                LegRole::Extension(extension) => Some(extension),
+                LegRole::Agent(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => None,
+            };
+            !is_agents
+                && extension == Some(&self.number)
+                && leg.is_live()
+                && !matches!(leg.want, DesiredLegState::End(_))
+                && self.held_at(leg.id.0)
+        })
+    }
+}
+
+impl AccessScope {
+    /// The extension of a portal user.
+    pub fn extension(&self) -> Option<&ExtensionScope> {
+        match self {
+            Self::Extension(own) => Some(own),
+            Self::Everything | Self::Queues(..) | Self::Client(_) | Self::Agent(..) => None,
+        }
+    }
+
+    /// True for what another holder has left in a portal user's own mailbox.
+    pub fn hides_voicemail(&self, row: &VoicemailRow) -> bool {
+        self.extension().is_some_and(|own| {
+            row.mailbox.as_str() == own.number.as_str() && !own.held_at(row.id.0)
+        })
+    }
+}

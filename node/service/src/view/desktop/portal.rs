@@ -1,0 +1,130 @@
+//! Live and past calls as an extension's phone has seen them: no customers, queues, notes or withheld numbers.
+
+use strowger_api::{DeskPastCall, PortalCall};
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::segment::{Segment, SegmentKind};
+use strowger_core::call::{CallRow, ForwardReason, LegRole, LegRow};
+use strowger_core::crm::interaction::Direction;
+use strowger_core::ids::Extension;
+use strowger_core::site::Site;
+use strowger_core::state::State;
+
+use crate::security::access_scope::ExtensionScope;
+
+pub(crate) fn live_call(
+    state: &State,
+    site: &Site,
+    own: &ExtensionScope,
+    call: &CallRow,
+) -> Option<PortalCall> {
+    let leg = own.legs(call).max_by_key(|leg| leg.answered_at)?;
+    let is_caller = call.from.extension.as_ref() == Some(&own.number);
+    let peer = call
+        .peers(leg.id)
+        .find(|peer| !matches!(peer.role, LegRole::Supervisor(_)));
+    let number = match peer.or(call.caller().filter(|_| !is_caller)) {
+        Some(peer) => {
+            let party = state.party_at(call, peer);
+            // Where the callee has forwarded the call is private.
+            let shown = match &peer.forwarded {
+                Some(forward) if forward.why != ForwardReason::Transfer => forward.by.to_string(),
+                Some(_) | None => party.number,
+            };
+            (!party.hidden && !peer.hidden).then_some(shown)
+        }
+        None => is_caller.then(|| call.to.clone()),
+    };
+    let phase = match leg.answered_at {
+        None if leg.role == LegRole::Caller => "dialling",
+        None => "ringing",
+        Some(_) if call.consulting_leg() == Some(leg.id) => "consulting",
+        Some(_) if leg.held => "held",
+        Some(_) if call.is_ringing() => "dialling",
+        Some(_) => "talking",
+    };
+    Some(PortalCall {
+        id: call.id.to_string(),
+        leg: leg.id.to_string(),
+        state: phase.to_owned(),
+        name: extension_name(site, number.as_deref()),
+        number,
+    })
+}
+
+pub(crate) fn past_call(site: &Site, own: &ExtensionScope, cdr: &CdrRow) -> Option<DeskPastCall> {
+    if cdr.is_erased || !own.held_at(cdr.call.0) {
+        return None;
+    }
+    // An outside caller can present any number, so `from` alone proves nothing.
+    let is_placed = cdr.direction == Direction::Out && cdr.callback.is_none();
+    let (kind, number, talk_ms) = if is_placed && cdr.from == own.number.as_str() {
+        cdr.task
+            .is_none()
+            .then_some(("out", Some(&cdr.to), cdr.talk_ms))?
+    } else {
+        received(&own.number, cdr, is_placed)?
+    };
+    let number = number.filter(|number| !number.is_empty()).cloned();
+    Some(DeskPastCall {
+        call: cdr.call.to_string(),
+        at: cdr.started_at.rfc3339(),
+        kind: kind.to_owned(),
+        name: extension_name(site, number.as_deref()),
+        number,
+        queue: None,
+        talk_ms,
+        outcome: None,
+        note: None,
+    })
+}
+
+/// The kind, other party and talk time of a call that the extension did not place.
+fn received<'c>(
+    own: &Extension,
+    cdr: &'c CdrRow,
+    is_placed: bool,
+) -> Option<(&'static str, Option<&'c String>, u64)> {
+    let phone = LegRole::Extension(own.clone());
+    let is_own = |leg: &&LegRow| {
+        leg.role == phone
+            || leg
+                .forwarded
+                .as_ref()
+                .is_some_and(|forward| forward.by == *own)
+    };
+    let is_dialled = cdr.to == own.as_str();
+    if !is_dialled && !cdr.legs.iter().any(|leg| is_own(&leg)) {
+        return None;
+    }
+    let is_at_phone = |part: &Segment| part.party == phone || part.with.as_ref() == Some(&phone);
+    let talks = cdr.segments.iter().filter(|part| {
+        matches!(
+            part.kind,
+            SegmentKind::Talk | SegmentKind::Consult | SegmentKind::Conference
+        ) && (is_at_phone(part) || part.forwarded_by.contains(own))
+    });
+    let talk_ms = talks
+        .map(|part| part.to.unwrap_or(cdr.ended_at).since(part.from))
+        .reduce(u64::saturating_add);
+    // The receiver of a transferred outbound call talks to the callee, not to the colleague who dialled.
+    let has_callee = is_placed
+        && cdr
+            .segments
+            .iter()
+            .any(|part| is_at_phone(part) && matches!(part.party, LegRole::Trunk(..)));
+    let number = if has_callee {
+        Some(&cdr.to)
+    } else {
+        Some(&cdr.from).filter(|_| !cdr.is_withheld)
+    };
+    match talk_ms {
+        Some(talk_ms) => Some(("in", number, talk_ms)),
+        // A colleague has answered the ring group.
+        None if !is_dialled && cdr.transfers.is_empty() && cdr.talk_ms > 0 => None,
+        None => Some(("missed", number, 0)),
+    }
+}
+
+fn extension_name(site: &Site, number: Option<&str>) -> Option<String> {
+    site.extensions.get(&Extension::from(number?))?.name.clone()
+}

@@ -1,0 +1,105 @@
+//! A portal user gets the extension's own calls and voicemail, and nothing of a predecessor.
+
+use serde_json::{Value, json};
+use strowger_core::call::Caller;
+use strowger_core::ids::CallId;
+use strowger_core::state::command::Reply;
+use strowger_kit::world::caller;
+
+use super::SUBJECT;
+use super::fixture::Fixture;
+use super::requests::Request;
+use crate::privacy::arrives;
+
+async fn send(fixture: &Fixture, token: &str, line: &str, body: Value) -> (u16, Value) {
+    let (method, path) = line.split_once(' ').expect("a method and a path");
+    let (status, text) = fixture.send(token, &Request::new(method, path, body)).await;
+    (status, serde_json::from_str(&text).unwrap_or_default())
+}
+
+async fn get(fixture: &Fixture, token: &str, path: &str) -> Value {
+    let (status, body) = send(fixture, token, &format!("GET {path}"), Value::Null).await;
+    assert_eq!(status, 200, "{path}: {body}");
+    body
+}
+
+async fn administer(fixture: &Fixture, line: &str, body: Value) -> Value {
+    let (status, body) = send(fixture, &fixture.bench.token, line, body).await;
+    assert_eq!(status, 200, "{line}: {body}");
+    body
+}
+
+async fn place(fixture: &Fixture, from: Caller, to: &str) -> CallId {
+    let Reply::Call { call, .. } = arrives(&fixture.bench, from, to).await else {
+        panic!("the call to {to} is refused");
+    };
+    fixture.signal(call, "ANSWER", "").await;
+    call
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_portal_user_is_confined_to_the_own_tenure_of_one_extension() {
+    let fixture = &Fixture::plant("[[mailbox]]\nextension = '1903'\n").await;
+    let access = |name: &str| json!({"name": name, "role": "user", "extension": "1903"});
+    let forward = format!(
+        "POST /v1/messages/{}/forward",
+        fixture.variables[0].get("message")
+    );
+    administer(fixture, &forward, json!({"to": "1903"})).await;
+    administer(fixture, "POST /v1/users", access("anna")).await;
+    let anna = &fixture.bench.token(access("anna")).await;
+    let message = get(fixture, anna, "/v1/mailboxes/1903").await[0].take();
+    assert_eq!(message["from"], SUBJECT.number);
+    assert!(message["customer"].is_null());
+
+    let withheld = Caller {
+        hidden: true,
+        ..caller("+493055510000")
+    };
+    let call = place(fixture, withheld, "1903").await;
+    let live = get(fixture, anna, "/v1/portal").await["calls"][0].take();
+    assert_eq!(
+        (&live["state"], &live["number"]),
+        (&json!("talking"), &Value::Null)
+    );
+    let other = fixture.bench.get(&format!("/v1/calls/{call}")).await["legs"][0]["id"].take();
+    for (leg, status) in [(&other, 403), (&live["leg"], 200)] {
+        let hold = json!({"id": "h", "type": "call_leg", "call": live["id"], "leg": leg, "action": "hold"});
+        assert_eq!(
+            send(fixture, anna, "POST /v1/commands", hold).await.0,
+            status
+        );
+    }
+    // An outside caller presents Anna's number.
+    let spoofed = Caller {
+        number: "1903".to_owned(),
+        ..caller("+493055510000")
+    };
+    place(fixture, spoofed, "4012").await;
+    fixture.end_live_calls().await;
+    let history = get(fixture, anna, "/v1/desk/history").await["calls"].take();
+    assert_eq!(history.as_array().map(Vec::len), Some(1), "{history}");
+    assert_eq!(
+        (&history[0]["kind"], &history[0]["number"]),
+        (&json!("in"), &Value::Null)
+    );
+
+    administer(fixture, "DELETE /v1/users/anna", Value::Null).await;
+    assert_eq!(
+        send(fixture, anna, "GET /v1/portal", Value::Null).await.0,
+        401
+    );
+    assert!(administer(fixture, "POST /v1/users", access("ben")).await["warning"].is_string());
+    let ben = &fixture.bench.token(access("ben")).await;
+    assert_eq!(
+        get(fixture, ben, "/v1/desk/history").await["calls"],
+        json!([])
+    );
+    assert_eq!(get(fixture, ben, "/v1/mailboxes/1903").await, json!([]));
+    assert_eq!(
+        get(fixture, ben, "/v1/portal").await["mailboxes"][0]["new"],
+        0
+    );
+    let audio = format!("GET /v1/messages/{}/sound", crate::text_at(&message, "/id"));
+    assert_eq!(send(fixture, ben, &audio, Value::Null).await.0, 404);
+}
