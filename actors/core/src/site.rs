@@ -33,6 +33,7 @@ mod recording;
 mod report;
 mod ring_group;
 mod ringing;
+mod route;
 mod secure_dtmf;
 mod segmentation;
 mod sms;
@@ -85,13 +86,14 @@ pub use self::recording::{RecordRule, Recordings};
 pub use self::report::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
 pub use self::ring_group::{GroupMember, RingGroupSpec, RingOrder, find_group_loop};
 pub use self::ringing::{Alerting, OutsidePhone};
+pub use self::route::RouteSpec;
 pub use self::secure_dtmf::{SecureDtmfCheck, SecureDtmfLookup, SecureDtmfSpec};
 pub use self::segmentation::{ProfileSpec, SegmentSpec, TierSpec, ValueForm, ValueSpec};
 pub use self::sms::{ReceiptIds, SmsAlphabet, SmsProtocol, SmsSpec};
 pub use self::stream::{BotStep, StreamSpec};
 pub use self::transcription::{KeywordSpec, ScenarioSpec, TranscriptionSpec};
 pub use self::trunk::{
-    Account, CallerId, DialFormat, FromUserMode, RouteSpec, TrunkAuth, TrunkDtmfMode, TrunkSpec,
+    Account, CallerId, DialFormat, FromUserMode, TrunkAuth, TrunkDtmfMode, TrunkSpec,
     WeightedEntry, uri_at,
 };
 pub use self::voicemail::{MailboxOwner, MailboxSpec, Mailboxes};
@@ -614,7 +616,7 @@ pub struct Site {
     pub pauses: Vec<PauseSpec>,
     /// Trunks by name.
     pub trunks: BTreeMap<TrunkName, TrunkSpec>,
-    /// Routes, longest prefix first.
+    /// Routes, in order of precedence.
     pub routes: Vec<RouteSpec>,
     /// Blobs the site needs, with their sizes in bytes.
     pub blobs: BTreeMap<BlobId, u64>,

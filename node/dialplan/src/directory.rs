@@ -4,7 +4,7 @@
 //! A site writes each number in one way; people and carriers dial it in five. The state machine
 //! compares texts only, so commands are proposed with the number as the site writes it.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use strowger_core::ids::Extension;
 use strowger_core::limits::KNOWN_AS;
 use strowger_core::number::{DIGITS_MIN, E164};
 use strowger_core::pbx::dial_plan::{
-    Destination, FeatureCode, emergency_service, outbound_route, route,
+    Destination, FeatureCode, emergency_service, outbound_route, outbound_route_for, route,
 };
 use strowger_core::site::{CallerId, Site, TrunkSpec};
 use strowger_sip::message::Uri;
@@ -95,8 +95,23 @@ impl Directory {
         let complete =
             dialled.in_context.is_some() || numbering::is_fully_qualified(&site.numbering, &digits);
         let way_out = outside(site, dialled, &digits).filter(|_| complete);
+        // The caller is not known here; routing enforces a route's `extensions`.
+        let mut owners = site
+            .routes
+            .iter()
+            .filter_map(|route| route.extensions.first());
         way_out
-            .and_then(|number| way_out_to(site, &digits, number))
+            .filter(|_| !site.has_route(&digits))
+            .and_then(|number| {
+                way_out_to(site, None, &digits, number).or_else(|| {
+                    let mut tried = BTreeSet::new();
+                    owners.find_map(|by| {
+                        tried
+                            .insert(by)
+                            .then(|| way_out_to(site, Some(by), &digits, number))?
+                    })
+                })
+            })
             .unwrap_or(digits)
     }
 
@@ -248,29 +263,33 @@ pub fn routable_number(site: &Site, text: &str) -> Option<String> {
     let number = numbering::e164(&site.numbering, &digits);
     let number = number.filter(|_| numbering::is_fully_qualified(&site.numbering, &digits));
     match number {
-        Some(number) => way_out_to(site, &digits, number),
+        Some(number) => way_out_to(site, None, &digits, number),
         None => outbound_route(site, &digits).is_some().then_some(digits),
     }
 }
 
 /// How to dial an outside number so that a route takes it: as it was dialled, in another form
 /// that is usual in the country, or with the digit in front that gets an outside line.
-fn way_out_to(site: &Site, digits: &str, number: E164) -> Option<String> {
-    if outbound_route(site, digits).is_some() {
+fn way_out_to(site: &Site, by: Option<&Extension>, digits: &str, number: E164) -> Option<String> {
+    if outbound_route_for(site, by, digits).is_some() {
         return Some(digits.to_owned());
     }
-    // A route that removes its whole prefix has such a digit: the prefix is not part of the
-    // number.
-    let gets_line = |prefix: &str, strip: usize| strip >= prefix.chars().count();
+    let routes = || site.routes.iter().filter(|route| route.permits(by));
     let ways = numbering::dial_formats(&site.numbering, number);
     let known = ways.into_iter().find(|way| {
-        outbound_route(site, way).is_some_and(|(route, _)| !gets_line(&route.prefix, route.strip))
+        outbound_route_for(site, by, way)
+            .is_some_and(|(route, _)| route.is_plain() && !route.strips_access_code())
     });
-    known.or_else(|| {
-        let mut routes = site.routes.iter();
-        let line = routes.find(|route| gets_line(&route.prefix, route.strip))?;
-        Some(format!("{}{digits}", line.prefix))
-    })
+    known
+        .or_else(|| {
+            routes()
+                .filter(|route| !route.is_plain())
+                .find_map(|route| site.dial_string_via(route, number))
+        })
+        .or_else(|| {
+            let line = routes().find(|route| route.strips_access_code())?;
+            Some(format!("{}{digits}", line.prefix))
+        })
 }
 
 /// The directory of the site in force, stored until another site is applied.

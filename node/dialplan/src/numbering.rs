@@ -7,6 +7,7 @@
 
 use strowger_core::countries::{self, Country, LocalNumberLength};
 use strowger_core::number::E164;
+use strowger_core::pbx::dial_pattern::DialPattern;
 use strowger_core::site::{DialFormat, Numbering, RouteSpec, Site, TrunkSpec};
 use strowger_sip::message::Uri;
 
@@ -159,10 +160,18 @@ fn is_beyond(site: &Site, trunk: &TrunkSpec, number: &str) -> bool {
         let mut ways = route.trunks.iter();
         ways.any(|way| site.trunks.get(&way.what) == Some(trunk))
     };
-    let mut whole = site.routes.iter().filter(|route| route.strip == 0);
+    // An open-ended pattern also matches local numbers.
+    let mut whole = site.routes.iter().filter(|route| {
+        route.strip == 0
+            && route.prepend.is_empty()
+            && route
+                .pattern
+                .as_ref()
+                .is_none_or(DialPattern::has_fixed_length)
+    });
     number.len() < strowger_core::number::DIGITS_MIN
         && !is_fully_qualified(&site.numbering, number)
-        && whole.any(|route| number.starts_with(&route.prefix) && leads_there(route))
+        && whole.any(|route| route.matches(number) && leads_there(route))
 }
 
 /// A dialled number in this form. Numbers of services stay as they are.
@@ -481,6 +490,7 @@ mod tests {
             prefix: prefix.to_owned(),
             strip,
             trunks: vec![WeightedEntry::unweighted("branch".into())],
+            ..RouteSpec::default()
         };
         let site = Site {
             numbering: rules("49", "30", "0", "00"),

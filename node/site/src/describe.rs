@@ -433,8 +433,26 @@ fn outside(site: &Site) -> Vec<String> {
             1 => " (strip 1 digit)".to_owned(),
             count => format!(" (strip {count} digits)"),
         };
-        let prefix = &route.prefix;
-        lines.push(format!("prefix \"{prefix}\" routes via {trunks}{stripped}"));
+        let kind = if route.pattern.is_some() {
+            "pattern"
+        } else {
+            "prefix"
+        };
+        let mut parts = vec![format!(
+            "{kind} \"{}\" routes via {trunks}{stripped}",
+            route.label()
+        )];
+        if !route.prepend.is_empty() {
+            parts.push(format!("prepends {}", route.prepend));
+        }
+        let members = range::summarize(
+            route
+                .extensions
+                .iter()
+                .map(strowger_core::ids::Extension::as_str),
+        );
+        parts.extend(members.map(|members| format!("only for {members}")));
+        lines.push(parts.join("; "));
     }
     if !site.routes.is_empty() {
         lines.push(limit::describe_allowed(site));

@@ -16,7 +16,7 @@ use super::keys::SiteKey;
 use super::{
     ParsedSite, campaign, cases, centre, codes, copy, hours, kinds, language, limit, look_up,
     mailbox, own_crm, parking, privacy, provisioning, public, range, read, report, ring_group,
-    room, script, secret, standing, tables, trunk, webhook, words, workplace,
+    room, script, secret, standing, tables, webhook, words, workplace,
 };
 
 /// Lines shown; further ones are only counted.
@@ -276,12 +276,19 @@ fn of_lists(all: &mut Vec<String>, before: &Site, new: &Site) {
     let routes = |site: &Site| -> BTreeMap<String, RouteSpec> {
         let routes = site.routes.iter();
         routes
-            .map(|one| (one.prefix.clone(), one.clone()))
+            .map(|one| (super::route::title(one), one.clone()))
             .collect()
     };
     map(all, "route", &routes(before), &routes(new), |route| {
-        fields(&[trunk::ROUTE], route)
+        fields(&[super::route::ROUTE], route)
     });
+    let order = |site: &Site, other: &Site| -> Vec<String> {
+        let (titles, kept) = (site.routes.iter().map(super::route::title), routes(other));
+        titles.filter(|title| kept.contains_key(title)).collect()
+    };
+    if order(before, new) != order(new, before) {
+        all.push(format!("~ route order: {}", order(new, new).join(", ")));
+    }
     let rates = |site: &Site| -> BTreeMap<String, RateSpec> {
         let rates = site.tariff.rates.iter();
         rates.map(|one| (numbers_of(one), one.clone())).collect()

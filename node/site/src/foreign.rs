@@ -428,8 +428,8 @@ const ROWS: &[Row] = &[
     ),
     (
         "[[route]]",
-        "pattern patterns dial_pattern dial_patterns match expression exten number",
-        "use `prefix`, the leading digits to match",
+        "pattern match_pattern dial_pattern dial_patterns match expression exten number",
+        "use `patterns`, or `prefix` for the leading digits",
     ),
     (
         "[[route]]",
@@ -439,8 +439,8 @@ const ROWS: &[Row] = &[
     ("[[route]]", "strip_digits stripped remove", "use `strip`"),
     (
         "[[route]]",
-        "prepend add callerid",
-        "use `dial_prefix` or `caller_id` in the [[trunk]]",
+        "add callerid",
+        "use `prepend`, `extensions`, or `caller_id` in the [[trunk]]",
     ),
 ];
 

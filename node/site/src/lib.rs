@@ -64,6 +64,9 @@ mod report;
 mod ring_group;
 mod ringing;
 mod room;
+mod route;
+#[cfg(test)]
+mod route_tests;
 mod say;
 pub mod screen_pop_url;
 mod script;

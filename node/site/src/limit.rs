@@ -347,7 +347,10 @@ fn usual_rules(site: &Site) -> Vec<NumberRule> {
     let home = &site.numbering.country;
     // Another exchange behind a trunk may have short numbers that begin in the same way.
     let is_beyond = |digits: &str| {
-        let mut whole = site.routes.iter().filter(|route| route.strip == 0);
+        let mut whole = site
+            .routes
+            .iter()
+            .filter(|route| route.strip == 0 && route.is_plain());
         whole.any(|route| {
             let prefix = route.prefix.as_str();
             !prefix.is_empty() && (digits.starts_with(prefix) || prefix.starts_with(digits))

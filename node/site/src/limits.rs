@@ -205,3 +205,9 @@ pub const CUSTOMER_VALUES_MAX: usize = 30;
 
 /// Letters of an offer; agents read it at a glance.
 pub const OFFER_LETTERS_MAX: usize = 200;
+
+/// Length of a dial pattern, which is interpreted for every outbound call.
+pub const DIAL_PATTERN_BYTES_MAX: usize = 128;
+
+/// Pairs of a route pattern and an extension, each of which is stored in the site.
+pub const ROUTE_MEMBERS_MAX: usize = 100_000;

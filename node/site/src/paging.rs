@@ -58,7 +58,7 @@ pub(super) const INTERCOM: ExtensionKey = ExtensionKey::custom(
 .since(2)
 .display_with(|extension| (!extension.no_intercom).to_string());
 
-fn extensions(
+pub(super) fn extensions(
     reading: &SiteReader<'_>,
     texts: &[Located<String>],
 ) -> Result<BTreeSet<Extension>, OperatorError> {

@@ -408,11 +408,7 @@ pub(super) fn read_site(
     reading.read_sections("pause", pauses, SiteReader::pause);
     reading.read_sections("trunk", trunks, SiteReader::trunk);
     reading.read_sections("route", routes, SiteReader::route);
-    // Longest prefix first, as the look-up wants it; equal lengths in text order.
-    reading.read.site.routes.sort_by(|a, b| {
-        let longer = b.prefix.len().cmp(&a.prefix.len());
-        longer.then_with(|| a.prefix.cmp(&b.prefix))
-    });
+    super::route::sort(&mut reading.read.site.routes);
     // Emergency numbers may be dialled behind the prefix of a route, and no place may have them.
     reading.read_sections("park", parks, SiteReader::park);
     reading.read_sections("room", rooms, SiteReader::room);

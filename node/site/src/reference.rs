@@ -16,7 +16,7 @@ use super::keys::{SiteKey, alternatives};
 use super::{
     campaign, campaign_content, cases, centre, codes, copy, flow_test, hours, kinds, language,
     limit, look_up, mailbox, own_crm, parking, price, privacy, provisioning, public, read, report,
-    ring_group, room, script, secret, standing, tables, trunk, webhook, words, workplace,
+    ring_group, room, script, secret, standing, tables, webhook, words, workplace,
 };
 
 const HEAD: &str = "# Site file reference
@@ -369,9 +369,10 @@ fn build() -> Reference {
         into,
         "[[route]]",
         "Outbound routes. See [outbound routing](../operators/outbound-routing.md).",
-        &[trunk::ROUTE],
+        &[super::route::ROUTE],
         &route,
     );
+    into.push_str("\nA route for all callers:\n\n```toml\n[[route]]\nprefix = \"9\"\nstrip = 1\ntrunk = \"carrier\"\n```\n");
     section(
         into,
         "[[rate]]",

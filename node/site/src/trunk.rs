@@ -1,4 +1,4 @@
-//! Trunks and routes of a site file.
+//! Trunks of a site file.
 
 use strowger_core::codec::Codec;
 use strowger_core::ids::TrunkName;
@@ -9,7 +9,7 @@ use strowger_dialplan::numbering;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{RouteKey, TrunkKey, fill, one_of};
+use super::keys::{TrunkKey, fill, one_of};
 use super::read::{
     Part, SiteReader, check_reference, duplicate, invalid_value, read_name, value_error,
 };
@@ -145,45 +145,6 @@ pub(super) const TRUNK: &[TrunkKey] = &[
     ).since(1),
 ];
 
-pub(super) const ROUTE: &[RouteKey] = &[
-    RouteKey::text(
-        "prefix",
-        "\"9\"",
-        "dialled prefix to match; the longest match wins",
-        |_, route, text| {
-            let digits = |byte: u8| byte.is_ascii_digit() || byte == b'+';
-            let fits = (1..=limits::NAME_LETTERS_MAX).contains(&text.value.len());
-            if !fits || !text.value.bytes().all(digits) {
-                return Err(invalid_value(&text, "a valid prefix", "use digits only"));
-            }
-            route.prefix = text.value;
-            Ok(())
-        },
-    ).since(1)
-    .required(),
-    RouteKey::number(
-        "strip",
-        "1",
-        0..=32,
-        "number of leading digits to strip before dialling",
-        |route| &mut route.strip,
-    ).since(1),
-    RouteKey::text(
-        "trunk",
-        "\"carrier\"",
-        "trunk to use",
-        |reading, route, text| reading.trunks_of(route, &[text]),
-    ).since(1),
-    RouteKey::texts(
-        "trunks",
-        "[\"carrier\"]",
-        "trunks in failover order; adjacent entries ending in ` weight=N` share one position, chosen by weight",
-        |reading, route, texts| reading.trunks_of(route, &texts),
-    ).since(1)
-    .alternative_to("trunk")
-    .display_with(|route| words::list(route.trunks.iter().map(words::choice))),
-];
-
 impl SiteReader<'_> {
     /// Reads `[[trunk]]`.
     pub(super) fn trunk(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
@@ -197,24 +158,6 @@ impl SiteReader<'_> {
         let trunks = &mut self.read.site.trunks;
         let known = trunks.insert(TrunkName::from(name.value.as_str()), spec);
         known.map_or(Ok(()), |_| Err(duplicate("trunk", &name)))
-    }
-
-    /// Reads `[[route]]`.
-    pub(super) fn route(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = RouteSpec::default();
-        fill(&[ROUTE], self, &mut part, &mut spec)?;
-        if spec.trunks.is_empty() {
-            let next = "set trunk = \"NAME\" or trunks = [\"NAME\", \"NAME\"]";
-            let fault = OperatorError::new(code::SITE_VALUE, "the route has no trunk", next);
-            return Err(fault.at(part.location_of("trunks")));
-        }
-        let prefix = part.required("prefix")?;
-        let routes = &mut self.read.site.routes;
-        if routes.iter().any(|route| route.prefix == spec.prefix) {
-            return Err(duplicate("route", &prefix));
-        }
-        routes.push(spec);
-        Ok(())
     }
 
     /// The target `outside:NUMBER`, with the number as a route takes it.
@@ -241,12 +184,12 @@ impl SiteReader<'_> {
         }
         routable_number(site, number).ok_or_else(|| {
             let what = format!("unknown route `{number}`");
-            let next = "add a [[route]] whose prefix matches this number";
+            let next = "add a [[route]] without `extensions` that matches this number";
             OperatorError::new(code::SITE_REFERENCE, what, next).at(text.place.clone())
         })
     }
 
-    fn trunks_of(
+    pub(super) fn trunks_of(
         &self,
         route: &mut RouteSpec,
         texts: &[Located<String>],

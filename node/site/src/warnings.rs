@@ -86,7 +86,8 @@ fn not_called_back(site: &Site) -> Vec<String> {
         return Vec::new();
     }
     let may_take = |route: &RouteSpec, beginning: &str| {
-        beginning.starts_with(&route.prefix) || route.prefix.starts_with(beginning)
+        route.permits(None)
+            && (beginning.starts_with(&route.prefix) || route.prefix.starts_with(beginning))
     };
     let numbering = &site.numbering;
     let usual = [
@@ -95,7 +96,8 @@ fn not_called_back(site: &Site) -> Vec<String> {
         &numbering.international_prefix,
     ];
     let leads_out = site.routes.iter().any(|route| {
-        route.strips_access_code() || usual.iter().any(|beginning| may_take(route, beginning))
+        route.permits(None) && route.strip >= route.prefix.len()
+            || usual.iter().any(|beginning| may_take(route, beginning))
     });
     let told = site.queues.iter().filter_map(|(name, queue)| {
         let prefix = &queue.treatment.callback.as_ref()?.prefix;

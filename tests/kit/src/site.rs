@@ -162,6 +162,7 @@ pub fn site() -> Site {
             prefix: "0".to_string(),
             strip: 1,
             trunks: vec![WeightedEntry::unweighted("out".into())],
+            ..RouteSpec::default()
         }],
         blobs: BTreeMap::new(),
         ..Site::default()

@@ -249,6 +249,7 @@ fn centre(plan: &Plan, version: u64) -> Site {
             prefix: "0".to_string(),
             strip: 1,
             trunks: vec![WeightedEntry::unweighted("out".into())],
+            ..RouteSpec::default()
         }],
         blobs: BTreeMap::new(),
         ..Site::default()

@@ -1,7 +1,7 @@
 //! Finds where a dialled number leads for a caller: a pure look-up in the site.
 //!
 //! Feature codes come first, then emergency numbers, extensions, parking places, conference rooms,
-//! numbers of the site, and routes; among routes, the longest prefix counts. A number of the site takes
+//! numbers of the site, and the first route that matches. A number of the site takes
 //! an emergency call only if the site says so ([`Site::emergency_here`]), and while it is open. Callers who
 //! have not proved who they are reach public numbers only, and callers over a trunk take routes only if the
 //! site says so.
@@ -318,24 +318,32 @@ fn to_number(
     }
 }
 
-/// The rule that sends `to` out over trunks, and the number dialled beyond them. No rule takes a number that a
-/// carrier might read as another one.
+/// The unrestricted route for `to`, and the number sent to its trunks.
 pub fn outbound_route<'s>(site: &'s Site, to: &str) -> Option<(&'s RouteSpec, String)> {
-    let found = site
-        .routes
-        .iter()
-        .find(|route| to.starts_with(&route.prefix));
-    let rule = found?;
-    let number: String = to.chars().skip(rule.strip).collect();
-    (!number.is_empty() && crate::site::is_unambiguous(&number)).then_some((rule, number))
+    outbound_route_for(site, None, to)
+}
+
+/// As [`outbound_route`], including the routes of this extension.
+pub fn outbound_route_for<'s>(
+    site: &'s Site,
+    by: Option<&Extension>,
+    to: &str,
+) -> Option<(&'s RouteSpec, String)> {
+    let rule = site.route_for(by, to)?;
+    Some((rule, rule.rewrite(to)?))
 }
 
 /// Out to a number to which the dialled one leads, unless the only way is back.
 fn to_trunk(site: &Site, from: &Caller, (dialled, to): (&str, &str)) -> Option<Destination> {
-    let (rule, number) = outbound_route(site, to)?;
+    let (rule, number) = outbound_route_for(site, from.extension.as_ref(), to)?;
     let back = hairpin_trunk(from, dialled, to);
     let mut trunks = rule.trunks.iter();
     let leads_out = trunks.any(|trunk| Some(&trunk.what) != back);
+    // No limit may stop a number that the route rewrites into an emergency number.
+    if leads_out && !rule.is_plain() && site.emergency.contains(&number) {
+        return (dialled == to && can_dial_out(site, from))
+            .then_some(Destination::Emergency { number });
+    }
     let to = to.to_owned();
     leads_out.then_some(Destination::Trunk { to, number })
 }

@@ -3,6 +3,7 @@
 pub mod blf;
 pub mod blocklist;
 pub mod business_hours;
+pub mod dial_pattern;
 pub mod dial_plan;
 pub mod follow_me;
 pub mod forwarding;

@@ -1,4 +1,4 @@
-//! Trunks and routes of a site: where calls outside go, and how both sides know each other.
+//! Trunks of a site: where calls outside go, and how both sides know each other.
 
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
@@ -6,7 +6,6 @@ use strowger_types::named_enum;
 
 use super::{EncryptionPolicy, LimitSpec};
 use crate::codec::Codec;
-use crate::ids::TrunkName;
 
 /// One entry of a list that is tried in order. Neighbours that carry a weight share one
 /// turn: the first of them is drawn by weight, the rest follow.
@@ -252,23 +251,5 @@ pub fn uri_at(destination: &str, number: &str) -> String {
     match destination.strip_prefix("sips:") {
         Some(host) => format!("sips:{number}@{host}"),
         None => format!("sip:{number}@{}", destination.trim_start_matches("sip:")),
-    }
-}
-
-/// A rule that sends numbers out over a trunk.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RouteSpec {
-    /// Leading digits it matches.
-    pub prefix: String,
-    /// Leading digits removed before dialling.
-    pub strip: usize,
-    /// Trunks used, in order.
-    pub trunks: Vec<WeightedEntry<TrunkName>>,
-}
-
-impl RouteSpec {
-    /// True if the route removes its whole prefix: that is the digit for an outside line, and no part of the number.
-    pub fn strips_access_code(&self) -> bool {
-        self.strip >= self.prefix.chars().count()
     }
 }

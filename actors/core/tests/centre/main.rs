@@ -105,6 +105,7 @@ mod retention;
 mod reviews;
 mod ring_group;
 mod room;
+mod routes;
 mod say;
 mod secret;
 mod secure;

@@ -36,6 +36,7 @@ fn beside_old() -> Site {
         prefix: prefix.to_string(),
         strip: 0,
         trunks: vec![WeightedEntry::unweighted(TrunkName::from(trunk))],
+        ..RouteSpec::default()
     };
     site.routes = vec![rule("0", "out"), rule("1", "old")];
     for (number, to) in [("1050", "1050"), ("4100", "01711234")] {

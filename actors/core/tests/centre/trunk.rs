@@ -51,6 +51,7 @@ pub fn two_trunks(channels: u32) -> Site {
             .iter()
             .map(|name| WeightedEntry::unweighted(TrunkName::from(*name)))
             .collect(),
+        ..RouteSpec::default()
     };
     site.routes = vec![rule("9", &["a", "b"]), rule("8", &["a"])];
     site

@@ -85,6 +85,13 @@ pub(super) fn assign(section: &Section, table: &mut Table, name: &str, site: &Si
             set("name", name);
             set("client", client);
         }
+        ("route", _)
+            if name
+                .chars()
+                .all(|digit| digit.is_ascii_digit() || digit == '+') =>
+        {
+            set("prefix", name)
+        }
         ("mailbox", _) if site.queues.contains_key(&QueueName::from(name)) => set("queue", name),
         _ => set(section.identity_keys().first().unwrap_or(&"name"), name),
     }

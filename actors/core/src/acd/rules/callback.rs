@@ -19,7 +19,7 @@ use crate::limits;
 use crate::operations::event::Value;
 use crate::operations::restore_hold::HeldWork;
 use crate::pbx::dial_plan::{emergency_service, outbound_route};
-use crate::site::{Callback, Numbering, QueueSpec, Site};
+use crate::site::{Callback, Numbering, QueueSpec, RouteSpec, Site};
 use crate::state::{Deadline, State, TenantKey};
 use crate::time::TimeMs;
 use crate::trunk::splitmix64;
@@ -71,7 +71,15 @@ impl State {
         let to = format!("{}{}", rule.prefix, from.number);
         let site = self.site(tenant);
         let way = site.and_then(|site| Some((site, outbound_route(site, &to)?)));
-        way.is_some_and(|(site, (_, number))| Self::can_call_back(site, &number))
+        way.is_some_and(|(site, (route, number))| Self::can_call_back_via(site, route, &number))
+    }
+
+    fn can_call_back_via(site: &Site, route: &RouteSpec, number: &str) -> bool {
+        let mut readings = route
+            .embedded_number(site, number)
+            .into_iter()
+            .chain([number]);
+        readings.all(|number| Self::can_call_back(site, number))
     }
 
     /// The callback rule of the queue in which a caller waits, if this caller may take a callback.
@@ -363,8 +371,9 @@ impl State {
         let is_number = number.bytes().any(|byte| byte.is_ascii_digit());
         let takes_whole = |way: &String| {
             let route = outbound_route(site, way).map(|(route, _)| route);
-            route.is_some_and(|route| !route.strips_access_code())
+            route.is_some_and(|route| route.is_plain() && !route.strips_access_code())
         };
+        let unrestricted = || site.routes.iter().filter(|route| route.permits(None));
         let as_it_came = is_routed_as_it_came(site, from).then(|| number.clone());
         let way = as_it_came
             .or_else(|| {
@@ -373,15 +382,17 @@ impl State {
                     .find(takes_whole)
             })
             .or_else(|| {
-                let line = site
-                    .routes
-                    .iter()
-                    .find(|route| route.strips_access_code())?;
+                let mut rewriting = unrestricted().filter(|route| !route.is_plain());
+                rewriting.find_map(|route| site.dial_string_via(route, from.e164?))
+            })
+            .or_else(|| {
+                let line = unrestricted().find(|route| route.strips_access_code())?;
                 Some(format!("{}{number}", line.prefix))
             });
         way.filter(|way| {
             let beyond = outbound_route(site, way);
-            let is_open = beyond.is_none_or(|(_, number)| Self::can_call_back(site, &number));
+            let is_open =
+                beyond.is_none_or(|(route, number)| Self::can_call_back_via(site, route, &number));
             is_number && is_open && emergency_service(site, way).is_none()
         })
     }
@@ -425,7 +436,7 @@ fn is_routed_as_it_came(site: &Site, from: &Caller) -> bool {
     let is_another = from
         .e164
         .is_some_and(|own| own.to_string() != site.normalize_number(&rest));
-    !(loses_digit && is_another)
+    !is_another || route.is_plain() && !loses_digit
 }
 
 /// The forms in which the number of a caller is dialled inside the country, and abroad.

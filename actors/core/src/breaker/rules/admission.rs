@@ -43,6 +43,7 @@ impl State {
     pub(crate) fn has_healthy_route(&self, site: &Site) -> bool {
         site.routes
             .iter()
+            .filter(|route| route.permits(None))
             .flat_map(|route| &route.trunks)
             .any(|choice| {
                 let trunk = (site.tenant.clone(), choice.what.clone());

@@ -364,8 +364,7 @@ fn lacks_ports(call: &CallRow) -> bool {
 /// Every way out of a site for an emergency call: over the trunks of the route that was dialled
 /// first, then over the others.
 fn ways_out(site: &Site, call: &CallRow, number: &str) -> Vec<Way> {
-    let fits = |prefix: &str| call.to.starts_with(prefix) || number.starts_with(prefix);
-    let route = site.routes.iter().find(|route| fits(&route.prefix));
+    let route = site.emergency_route(call.from.extension.as_ref(), &call.to, number);
     let first = route.map(|route| weighted_order(&route.trunks, call.id.0));
     let mut trunks: Vec<&TrunkName> = first.unwrap_or_default();
     for name in site.trunks.keys() {

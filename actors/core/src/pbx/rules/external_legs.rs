@@ -5,7 +5,7 @@ use crate::call::external::ExternalLeg;
 use crate::call::{CallRow, DesiredLegState, ForwardInfo, ForwardReason, LegRole, LegRow};
 use crate::ids::{AgentId, CallId, LegId};
 use crate::limits;
-use crate::pbx::dial_plan::outbound_route;
+use crate::pbx::dial_plan::outbound_route_for;
 use crate::pbx::rules::forward::is_ringing_leg;
 use crate::state::{State, TenantKey};
 use crate::trunk::rules::channels::ExternalDial;
@@ -20,7 +20,7 @@ impl State {
         forwarded: Option<&ForwardInfo>,
     ) -> Option<LegId> {
         let call = self.calls.get(&id)?;
-        if call.legs.len() >= limits::LEGS_PER_CALL || self.would_loop(call, to) {
+        if call.legs.len() >= limits::LEGS_PER_CALL || self.would_loop(call, to, forwarded) {
             return None;
         }
         let agent = forwarded.and_then(|one| self.agent_at(&(call.tenant.clone(), one.by.clone())));
@@ -107,13 +107,14 @@ impl State {
     ///
     /// Carriers drop the headers that would prove a loop, so it is recognised by the caller ID. If they replace that too,
     /// the second and third call share theirs, and the loop ends there.
-    fn would_loop(&self, call: &CallRow, to: &str) -> bool {
+    fn would_loop(&self, call: &CallRow, to: &str, via: Option<&ForwardInfo>) -> bool {
         let Some(site) = self.site(&call.tenant) else {
             return false;
         };
         let is_same =
             |one: &str, other: &str| site.normalize_number(one) == site.normalize_number(other);
-        let number = outbound_route(site, to).map_or_else(|| to.to_owned(), |(_, number)| number);
+        let number = outbound_route_for(site, via.map(|via| &via.by), to)
+            .map_or_else(|| to.to_owned(), |(_, number)| number);
         let is_party = |leg: &LegRow| {
             let party = self.party_at(call, leg);
             let stays = leg.is_live() && !matches!(leg.want, DesiredLegState::End(_));

@@ -17,7 +17,7 @@ use crate::call::{Caller, Cause};
 use crate::ids::{HoursName, NodeId, TenantId, TrunkName};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::pbx::dial_plan::{Destination, outbound_route, route};
+use crate::pbx::dial_plan::{Destination, route};
 use crate::security::ban::source_of;
 use crate::site::WeightedEntry;
 use crate::state::State;
@@ -66,7 +66,7 @@ impl State {
                 if let Some((_, limit)) = self.predict_limit(tenant, from, &number) {
                     return Some(limit.cause());
                 }
-                let (rule, _) = outbound_route(site, &to)?;
+                let rule = site.route_for(from.extension.as_ref(), &to)?;
                 let is_full = |choice: &WeightedEntry<TrunkName>| {
                     let trunk = (tenant.clone(), choice.what.clone());
                     !self.has_trunk_capacity(site, &trunk)

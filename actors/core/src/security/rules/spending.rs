@@ -168,6 +168,25 @@ impl State {
         Err(limit)
     }
 
+    /// As [`State::enforce_spending_limits`], for barred numbers only, and another reading of the number.
+    pub(crate) fn enforce_barring(
+        &mut self,
+        site: &Site,
+        call: &BillableCall,
+        number: &str,
+    ) -> Result<(), Limit> {
+        let outgoing = &BillableCall {
+            is_callback: call.is_callback,
+            is_free: call.is_free,
+            ..BillableCall::new(site, call.call, number, call.payers.clone())
+        };
+        let is_barred = |payer| self.limit_reached(payer, outgoing) == Some(Limit::Numbers);
+        if outgoing.payers.iter().any(is_barred) {
+            return self.enforce_spending_limits(outgoing);
+        }
+        Ok(())
+    }
+
     /// The limit for which a trunk does not take a call.
     pub(crate) fn trunk_limit_hit(
         &self,

@@ -14,11 +14,11 @@ use crate::call::{
     CallRow, Cause, DesiredLegState, Disposition, ForwardInfo, LegRole, LegRow, LegTarget,
 };
 use crate::cluster::orphaned_leg::OrphanedLegRow;
-use crate::ids::{AgentId, CallId, LegId, TrunkName};
+use crate::ids::{AgentId, CallId, Extension, LegId, TrunkName};
 use crate::limits;
 use crate::number::E164;
 use crate::operations::event::Value;
-use crate::pbx::dial_plan::{hairpin_trunk, outbound_route};
+use crate::pbx::dial_plan::{hairpin_trunk, outbound_route_for};
 use crate::security::spending::{Limit, Payer};
 use crate::site::{RouteSpec, Site, uri_at};
 use crate::state::{Deadline, State, TenantKey};
@@ -329,7 +329,10 @@ impl State {
             (None, Some(forwarded)) => forwarded.to.clone(),
             (None, None) => self.dialled_number(&site, call),
         };
-        let Some((rule, number)) = outbound_route(&site, &to) else {
+        // An outside agent or group member is reached the same way whoever calls.
+        let by = routed_extension(call, forwarded.as_ref())
+            .filter(|_| external.is_none() || forwarded.is_some());
+        let Some((rule, number)) = outbound_route_for(&site, by, &to) else {
             return Err(DialOutError::Tried);
         };
         let tenant = call.tenant.clone();
@@ -341,6 +344,10 @@ impl State {
         let mut outgoing = self.billable_call(&site, call, (number.as_str(), forwarded.as_ref()));
         if forwarded.is_none() && external.as_ref().is_some_and(|dial| dial.agent.is_some()) {
             outgoing.exempt_caller();
+        }
+        if let Some(embedded) = rule.embedded_number(&site, &number) {
+            self.enforce_barring(&site, &outgoing, embedded)
+                .map_err(DialOutError::Limited)?;
         }
         self.enforce_spending_limits(&outgoing)
             .map_err(DialOutError::Limited)?;
@@ -626,6 +633,19 @@ impl State {
             Err(DialOutError::Limited(limit)) => Some((Disposition::Rejected, limit.cause())),
         }
     }
+}
+
+/// The extension whose routes apply. Callbacks and campaign calls are admitted for the unrestricted ones.
+fn routed_extension<'c>(
+    call: &'c CallRow,
+    forwarded: Option<&'c ForwardInfo>,
+) -> Option<&'c Extension> {
+    let caller = call
+        .from
+        .extension
+        .as_ref()
+        .filter(|_| call.callback.is_none() && call.task.is_none());
+    forwarded.map(|forwarded| &forwarded.by).or(caller)
 }
 
 /// The trunks of a route that a call may use, in the order in which it tries them.

@@ -16,7 +16,6 @@ use strowger_core::call::{LegRole, LegRow};
 use strowger_core::cluster::meta::{META_KEY, MetaRow};
 use strowger_core::ids::{AgentId, CallId, ClientName, CustomerId, Extension, QueueName};
 use strowger_core::number::E164;
-use strowger_core::pbx::dial_plan::outbound_route;
 use strowger_core::ports::{Row, RowsRead, Table};
 use strowger_core::site::Site;
 use strowger_core::state::decode_row;
@@ -117,8 +116,12 @@ impl NumberFilter {
     fn without_prefix(&self, own: &str) -> Option<String> {
         let site = self.site.as_deref()?;
         let is_extension = site.extensions.contains_key(&Extension::from(own));
-        let (route, number) = outbound_route(site, own).filter(|_| !is_extension)?;
-        (route.strip > 0).then_some(number)
+        let route = site
+            .route_for(None, own)
+            .or_else(|| site.routes.iter().find(|route| route.matches(own)))?;
+        route
+            .rewrite(own)
+            .filter(|number| !is_extension && number != own)
     }
 }
 

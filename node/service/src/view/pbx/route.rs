@@ -6,7 +6,8 @@ use strowger_core::ids::{Extension, HoursName, TrunkName};
 use strowger_core::number::DIGITS_MIN;
 use strowger_core::pbx::business_hours::OpenTimes;
 use strowger_core::pbx::dial_plan::{
-    Destination, FeatureCode, can_dial_out, hairpin_trunk, outbound_route, route,
+    Destination, FeatureCode, can_dial_out, hairpin_trunk, outbound_route, outbound_route_for,
+    route,
 };
 use strowger_core::pbx::forwarding::ForwardWhen;
 use strowger_core::site::{NumberSpec, Site, Target, TrunkSpec, WeightedEntry};
@@ -119,7 +120,7 @@ impl RouteDryRun {
             leads_to: leads_to(&destination),
             rule: blocked
                 .map(|entry| format!("blocklist {}", entry.pattern))
-                .or_else(|| rule(state, site, to, &destination)),
+                .or_else(|| rule(state, site, (from, to), &destination)),
             hours,
             refused: refused(state, site, (from, to), &destination, &trunks).or_else(|| {
                 limits::rejection_reason(state, site, from, (&destination, &trunks), is_open)
@@ -227,7 +228,12 @@ fn leads_to(destination: &Destination) -> String {
 }
 
 /// The parts of the site that decide about a number, in order.
-fn rule(state: &State, site: &Site, to: &str, destination: &Destination) -> Option<String> {
+fn rule(
+    state: &State,
+    site: &Site,
+    (from, to): (&Caller, &str),
+    destination: &Destination,
+) -> Option<String> {
     match destination {
         Destination::Code(FeatureCode::Page(number), _) => {
             return Some(format!("[[page]] {number}"));
@@ -261,11 +267,11 @@ fn rule(state: &State, site: &Site, to: &str, destination: &Destination) -> Opti
             Some(format!("[[extension]] {extension}{forward}"))
         }
         Destination::Group(group) => Some(format!("[[ring_group]] {group}")),
-        Destination::Trunk { to: way, .. } => route_of(site, way),
+        Destination::Trunk { to: way, .. } => route_of(site, from, way),
         _ if site.extensions.contains_key(&Extension::from(to)) => {
             Some(format!("[[extension]] {to}"))
         }
-        _ if number.is_none() => route_of(site, to),
+        _ if number.is_none() => route_of(site, from, to),
         _ => None,
     };
     let rules: Vec<String> = number.into_iter().chain(next).collect();
@@ -287,12 +293,21 @@ fn has(site: &Site, to: &str) -> bool {
         || outbound_route(site, to).is_some()
 }
 
-fn route_of(site: &Site, to: &str) -> Option<String> {
-    let (route, _) = outbound_route(site, to)?;
-    Some(match route.strip {
-        0 => format!("[[route]] prefix {}", route.prefix),
-        strip => format!("[[route]] prefix {}, strip {strip}", route.prefix),
-    })
+fn route_of(site: &Site, from: &Caller, to: &str) -> Option<String> {
+    let (route, _) = outbound_route_for(site, from.extension.as_ref(), to)?;
+    let kind = if route.pattern.is_some() {
+        "pattern"
+    } else {
+        "prefix"
+    };
+    let parts = [
+        route.name.clone(),
+        Some(format!("{kind} {}", route.label())),
+        (route.strip > 0).then(|| format!("strip {}", route.strip)),
+        (!route.prepend.is_empty()).then(|| format!("prepend {}", route.prepend)),
+    ];
+    let parts: Vec<String> = parts.into_iter().flatten().collect();
+    Some(format!("[[route]] {}", parts.join(", ")))
 }
 
 /// The state of a trunk that somebody has taken out of use.
@@ -314,7 +329,10 @@ fn trunks(
         Destination::Emergency { number } => (dialled, number, from.trunk.as_ref()),
         _ => return Vec::new(),
     };
-    let rule = outbound_route(site, to).map(|(rule, _)| rule);
+    let rule = match destination {
+        Destination::Emergency { .. } => site.emergency_route(from.extension.as_ref(), to, number),
+        _ => site.route_for(from.extension.as_ref(), to),
+    };
     let mut all: Vec<WeightedEntry<TrunkName>> =
         rule.map(|rule| rule.trunks.clone()).unwrap_or_default();
     if matches!(destination, Destination::Emergency { .. }) {
@@ -399,6 +417,11 @@ fn refused(
         }
         Destination::Code(FeatureCode::Intercom(to), _) => {
             auto_answer_refusal(state.intercom_rejection(&own?, to)?)
+        }
+        Destination::Refused(Cause::UNKNOWN_NUMBER)
+            if site.has_route(to) && site.route_for(from.extension.as_ref(), to).is_none() =>
+        {
+            "every matching outbound route is restricted to other extensions"
         }
         Destination::Refused(_) if !has(site, to) => {
             "unknown number: no extension, DID or outbound route matches"

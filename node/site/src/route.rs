@@ -1,0 +1,231 @@
+//! Outbound routes of a site file, with FreePBX's dial patterns.
+
+use std::cmp::Reverse;
+
+use strowger_core::ids::Extension;
+use strowger_core::pbx::dial_pattern::DialPattern;
+use strowger_core::site::RouteSpec;
+use strowger_platform::fault::OperatorError;
+use strowger_platform::toml_reader::Located;
+
+use super::keys::{RouteKey, fill};
+use super::paging::extensions;
+use super::read::{Part, SiteReader, duplicate, invalid_value, validate_name, value_error};
+use super::{limits, range, words};
+
+const DIAL_STRING: &str = "use digits, * and #, with an optional leading +";
+
+pub(super) const ROUTE: &[RouteKey] = &[
+    RouteKey::text("name", "\"local\"", "route name; needed for typed edits of a route without a prefix of its own", |_, route, text| {
+        validate_name(&text)?;
+        route.name = Some(text.value);
+        Ok(())
+    }).since(3),
+    RouteKey::text(
+        "prefix",
+        "\"9\"",
+        "dialled prefix to match; the longest match wins. Optional with `patterns`, which match what follows it",
+        |_, route, text| {
+            let digits = |byte: u8| byte.is_ascii_digit() || byte == b'+';
+            let fits = (1..=limits::NAME_LETTERS_MAX).contains(&text.value.len());
+            if !fits || !text.value.bytes().all(digits) {
+                return Err(invalid_value(&text, "a valid prefix", "use digits only"));
+            }
+            route.prefix = text.value;
+            Ok(())
+        },
+    ).since(1),
+    RouteKey::manual(
+        "patterns",
+        "[\"NXXXXXX\", \"X.\"]",
+        "[dial patterns](../operators/outbound-routing.md#dial-patterns) as in FreePBX",
+    ).since(3),
+    RouteKey::number(
+        "strip",
+        "1",
+        0..=32,
+        "number of leading digits to strip before dialling; with `patterns`, the whole prefix by default",
+        |route| &mut route.strip,
+    ).since(1),
+    RouteKey::text("prepend", "\"030\"", "digits to prepend after stripping", |_, route, text| {
+        if !is_dial_string(&text.value) {
+            return Err(invalid_value(&text, "a valid value for `prepend`", DIAL_STRING));
+        }
+        route.prepend = text.value;
+        Ok(())
+    }).since(3)
+    .display_with(|route| words::optional(Some(&route.prepend).filter(|digits| !digits.is_empty()))),
+    RouteKey::texts(
+        "extensions",
+        "[\"1001\"]",
+        "the only extensions or ranges that use the route, also for their forwarding and transfers",
+        |reading, route, texts| {
+            route.extensions = extensions(reading, &texts)?;
+            Ok(())
+        },
+    ).since(3)
+    .display_with(|route| words::list(range::collapse(route.extensions.iter().map(Extension::as_str)))),
+    RouteKey::text(
+        "trunk",
+        "\"carrier\"",
+        "trunk to use",
+        |reading, route, text| reading.trunks_of(route, &[text]),
+    ).since(1),
+    RouteKey::texts(
+        "trunks",
+        "[\"carrier\"]",
+        "trunks in failover order; adjacent entries ending in ` weight=N` share one position, chosen by weight",
+        |reading, route, texts| reading.trunks_of(route, &texts),
+    ).since(1)
+    .alternative_to("trunk")
+    .display_with(|route| words::list(route.trunks.iter().map(words::choice))),
+];
+
+impl SiteReader<'_> {
+    /// Reads `[[route]]`.
+    pub(super) fn route(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = RouteSpec::default();
+        fill(&[ROUTE], self, &mut part, &mut spec)?;
+        if spec.trunks.is_empty() {
+            let next = "set trunk = \"NAME\" or trunks = [\"NAME\", \"NAME\"]";
+            return Err(value_error(
+                "the route has no trunk",
+                next,
+                part.location_of("trunks"),
+            ));
+        }
+        let patterns = part.texts("patterns")?.unwrap_or_default();
+        for (key, is_empty) in [
+            ("patterns", patterns.is_empty()),
+            ("extensions", spec.extensions.is_empty()),
+        ] {
+            if let Some(place) = part.key_location(key).filter(|_| is_empty) {
+                return Err(value_error(
+                    format!("`{key}` is empty"),
+                    "list at least one, or remove the key",
+                    place,
+                ));
+            }
+        }
+        if let Some(name) = part.text("name")?
+            && self
+                .read
+                .site
+                .routes
+                .iter()
+                .any(|route| route.name == spec.name)
+        {
+            return Err(duplicate("route", &name));
+        }
+        if patterns.is_empty() {
+            let prefix = part.text("prefix")?.ok_or_else(|| {
+                let next = "add prefix = \"9\" or patterns = [\"NXXXXXX\"]";
+                value_error(
+                    "[[route]] is missing `prefix` or `patterns`",
+                    next,
+                    part.location(),
+                )
+            })?;
+            return self.add_route(spec, &prefix);
+        }
+        let has_strip = part.key_location("strip").is_some();
+        patterns
+            .iter()
+            .try_for_each(|text| self.add_route(with_pattern(&spec, text, has_strip)?, text))
+    }
+
+    fn add_route(&mut self, spec: RouteSpec, text: &Located<String>) -> Result<(), OperatorError> {
+        let routes = &mut self.read.site.routes;
+        for other in routes
+            .iter()
+            .filter(|other| other.prefix == spec.prefix && other.pattern == spec.pattern)
+        {
+            if other.extensions == spec.extensions {
+                return Err(duplicate("route", text));
+            }
+            if other.name == spec.name {
+                let what = format!("two unnamed routes match {}", spec.label());
+                return Err(value_error(what, "give this one a `name`", &text.place));
+            }
+        }
+        routes.push(spec);
+        let members: usize = routes.iter().map(|route| route.extensions.len()).sum();
+        if routes.len() > limits::ENTRIES_MAX || members > limits::ROUTE_MEMBERS_MAX {
+            let next = format!(
+                "use at most {} patterns, and {} pairs of a pattern and an extension",
+                limits::ENTRIES_MAX,
+                limits::ROUTE_MEMBERS_MAX
+            );
+            return Err(value_error("too many route patterns", next, &text.place));
+        }
+        Ok(())
+    }
+}
+
+/// Orders routes for the lookup: restricted ones first; within each group, patterns in file order, then the longest prefix.
+pub(super) fn sort(routes: &mut [RouteSpec]) {
+    routes.sort_by_cached_key(|route| {
+        let prefix = route
+            .pattern
+            .is_none()
+            .then(|| (Reverse(route.prefix.len()), route.prefix.clone()));
+        (route.extensions.is_empty(), prefix)
+    });
+}
+
+/// A text that is unique among a site's routes.
+pub(super) fn title(route: &RouteSpec) -> String {
+    match &route.name {
+        Some(name) => format!("{name} ({})", route.label()),
+        None => route.label(),
+    }
+}
+
+/// The route for one entry of the form `PREPEND+PREFIX|PATTERN`, whose first two parts are optional.
+fn with_pattern(
+    section: &RouteSpec,
+    text: &Located<String>,
+    has_strip: bool,
+) -> Result<RouteSpec, OperatorError> {
+    let invalid = |next: &str| invalid_value(text, "a valid dial pattern", next);
+    let entry = text.value.trim();
+    if entry.len() > limits::DIAL_PATTERN_BYTES_MAX {
+        return Err(invalid(&format!(
+            "use at most {} characters",
+            limits::DIAL_PATTERN_BYTES_MAX
+        )));
+    }
+    let entry = entry.strip_prefix('_').unwrap_or(entry);
+    // A leading + belongs to the number.
+    let plus = entry
+        .match_indices('+')
+        .map(|(at, _)| (&entry[..at], &entry[at + 1..]))
+        .find(|(prepend, _)| !prepend.is_empty() && is_dial_string(prepend));
+    let (prepend, rest) = plus.unwrap_or(("", entry));
+    let (prefix, pattern) = rest.split_once('|').unwrap_or(("", rest));
+    let mut route = RouteSpec {
+        prefix: format!("{}{prefix}", section.prefix),
+        prepend: format!("{}{prepend}", section.prepend),
+        pattern: Some(DialPattern::parse(pattern).map_err(invalid)?),
+        ..section.clone()
+    };
+    if !is_dial_string(&route.prefix) || !is_dial_string(&route.prepend) {
+        return Err(invalid(&format!("before + and |, {DIAL_STRING}")));
+    }
+    if !has_strip {
+        route.strip = route.prefix.len();
+    } else if !prefix.is_empty() {
+        return Err(invalid(
+            "remove `strip`: the digits before | are always stripped",
+        ));
+    }
+    Ok(route)
+}
+
+fn is_dial_string(text: &str) -> bool {
+    let digits = text.strip_prefix('+').unwrap_or(text);
+    text.len() <= limits::NAME_LETTERS_MAX
+        && digits
+            .chars()
+            .all(|digit| matches!(digit, '0'..='9' | '*' | '#'))
+}
