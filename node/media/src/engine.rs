@@ -401,6 +401,18 @@ impl Engine {
             .send_surely(worker, Command::Mix(leg, Mix::new(rings)))
     }
 
+    /// Sends a leg its own audio, as a mix with one source.
+    ///
+    /// # Errors
+    /// `UnknownLeg`, `Stopped`.
+    pub fn echo(&self, leg: LegKey) -> Result<(), MediaError> {
+        let mut directory = self.inner.directory.lock();
+        let worker = directory.entry(leg)?.worker;
+        let rings = self.inner.rings(&mut directory, std::iter::once(leg))?;
+        self.inner
+            .send_surely(worker, Command::Mix(leg, Mix::new(rings)))
+    }
+
     /// The sound of these legs, with a list for each channel of a recording. It is kept as long as
     /// somebody holds the rings. Legs that are not open are left out.
     pub(crate) fn rings(

@@ -1,6 +1,9 @@
 //! The codes that phones dial, as a site may change them.
 
-use strowger_core::site::FeatureCodes;
+use strowger_core::ids::Extension;
+use strowger_core::pbx::blf::BlfToggle;
+use strowger_core::pbx::dial_plan::FeatureCode;
+use strowger_core::site::{FeatureCodes, Site};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
@@ -57,6 +60,7 @@ codes! {
     follow_me since 3 "\"*21\"" "toggle [Follow Me](../operators/follow-me.md); followed by a number, turn it on for that number";
     pickup since 1 "\"*8\"" "group call pickup; followed by an extension, directed pickup";
     intercom since 2 "\"*60\"" "followed by an extension, [intercom](../operators/paging.md): call it with auto-answer. Off by default";
+    echo_test since 3 "\"*43\"" "echo test; the default applies only where that number is otherwise unused";
     transfer since 1 "\"*2\"" "attended transfer: during a call, dial the code and the number to consult";
     join since 1 "\"*3\"" "during a consult, start a three-way conference";
     record since 1 "\"*4\"" "during a call, start, pause or resume recording, if the recording policy allows";
@@ -85,6 +89,27 @@ pub(super) fn parse_code(text: Located<String>) -> Result<String, OperatorError>
     }
     let next = "use * and up to 7 digits, such as \"*71\", or \"\" to disable the code";
     Err(invalid_value(&text, "a valid feature code", next))
+}
+
+/// Rejects a code that already has a meaning other than `own`.
+pub(super) fn check_unused(
+    site: &Site,
+    code: &Located<String>,
+    own: Option<&FeatureCode>,
+) -> Result<(), OperatorError> {
+    let digits = code.value.as_str();
+    let is_used = FeatureCode::for_site(site, digits).as_ref() != own
+        || OF_AGENTS.iter().any(|other| digits.starts_with(other))
+        || BlfToggle::parse(site, digits).is_some()
+        || site.extensions.contains_key(&Extension::from(digits))
+        || site.numbers.contains_key(digits)
+        || site.parking.contains_key(digits)
+        || site.room_at(digits).is_some();
+    if is_used {
+        let what = format!("feature code {digits} conflicts with another code or number");
+        return Err(value_error(what, "choose another code", &code.place));
+    }
+    Ok(())
 }
 
 impl SiteReader<'_> {
@@ -125,6 +150,9 @@ impl SiteReader<'_> {
             }
         }
         self.read.site.codes = codes;
+        if let Some(code) = part.text("echo_test")? {
+            check_unused(&self.read.site, &code, None)?;
+        }
         Ok(())
     }
 }

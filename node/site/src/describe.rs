@@ -421,6 +421,9 @@ fn open((name, spec): (&HoursName, &HoursSpec)) -> String {
         1 => line.push_str("; 1 holiday"),
         count => line.push_str(&format!("; {count} holidays")),
     }
+    if !spec.night.code.is_empty() {
+        line.extend(["; night mode with ", &spec.night.code]);
+    }
     line
 }
 

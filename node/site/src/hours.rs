@@ -13,6 +13,7 @@ use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{HoursKey, NumberKey, fill};
+use super::night_mode::{self, NightModeKeys};
 use super::read::{
     Part, SiteReader, check_reference, duplicate, invalid_value, read_name, value_error,
 };
@@ -41,6 +42,9 @@ pub(super) const HOURS: &[HoursKey] = &[
     day_of_week::<4>("fri", "\"09:00-18:00\"", "Friday hours"),
     day_of_week::<5>("sat", "\"22:00-24:00\"", "Saturday hours"),
     day_of_week::<6>("sun", "\"00:00-06:00\"", "Sunday hours"),
+    night_mode::CODE,
+    night_mode::EXTENSIONS,
+    night_mode::UNTIL,
 ];
 
 const fn day_of_week<const DAY: usize>(
@@ -94,11 +98,16 @@ pub(super) const CLOSED: NumberKey = NumberKey::text(
 
 impl SiteReader<'_> {
     /// Reads `[[hours]]` and `[[holiday]]`.
-    pub(super) fn hours(&mut self, hours: Vec<Part<'_, '_>>, holidays: Vec<Part<'_, '_>>) {
+    pub(super) fn hours(
+        &mut self,
+        hours: Vec<Part<'_, '_>>,
+        holidays: Vec<Part<'_, '_>>,
+    ) -> Vec<NightModeKeys> {
+        let mut night_modes = Vec::new();
         let mut names = Vec::with_capacity(hours.len());
         for part in hours {
             let name = part.peek("name");
-            match self.named_hours(part) {
+            match self.named_hours(part, &mut night_modes) {
                 Ok(name) => names.push(name),
                 Err(fault) => self.noted.add_section_result("hours", name, Err(fault)),
             }
@@ -109,15 +118,21 @@ impl SiteReader<'_> {
             self.noted
                 .add_section_result("hours", Some(&name.value), opens);
         }
+        night_modes
     }
 
-    fn named_hours(&mut self, mut part: Part<'_, '_>) -> Result<Located<String>, OperatorError> {
+    fn named_hours(
+        &mut self,
+        mut part: Part<'_, '_>,
+        night_modes: &mut Vec<NightModeKeys>,
+    ) -> Result<Located<String>, OperatorError> {
         let mut spec = HoursSpec {
             timezone: self.read.site.timezone.clone(),
             ..HoursSpec::default()
         };
         fill(&[HOURS], self, &mut part, &mut spec)?;
         let name = read_name(&mut part, "name")?;
+        night_modes.extend(NightModeKeys::read(&mut part, &name.value)?);
         let hours = &mut self.read.site.hours;
         let known = hours.insert(HoursName::from(name.value.as_str()), spec);
         known.map_or(Ok(name.clone()), |_| Err(duplicate("hours", &name)))

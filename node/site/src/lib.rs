@@ -45,6 +45,7 @@ mod look_up;
 mod mailbox;
 pub mod mistakes;
 mod naming;
+mod night_mode;
 mod own_crm;
 mod paging;
 mod parking;

@@ -395,7 +395,7 @@ pub(super) fn read_site(
     reading.read_sections("web", web.into_iter().collect(), SiteReader::web);
     reading.read_sections("turn", turn, SiteReader::turn);
     reading.read_sections("tier", tiers, SiteReader::tier);
-    reading.hours(hours, holidays);
+    let night_modes = reading.hours(hours, holidays);
     reading.fields_and_kinds(fields, kinds, cases);
     reading.read_sections("script", guides, SiteReader::agent_script);
     reading.read_sections("client", clients, SiteReader::client);
@@ -473,6 +473,7 @@ pub(super) fn read_site(
     let provisioning = provisioning.into_iter().collect();
     reading.read_sections("codes", codes.into_iter().collect(), SiteReader::codes);
     reading.read_sections("page", pages, SiteReader::paging_group);
+    reading.resolve_night_modes(&night_modes);
     reading.read_sections("secret", secrets, SiteReader::secret);
     reading.read_sections("chat", chats, SiteReader::chat);
     reading.read_sections(

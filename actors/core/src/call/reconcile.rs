@@ -46,7 +46,7 @@ pub enum Audio {
     Silence,
     /// The other leg, which hears this one as well.
     Bridge(LegId),
-    /// These legs, added up. None of them need hear this one.
+    /// These legs, added up. None of them need hear this one. The leg itself, alone, is an echo.
     Mix(BTreeSet<LegId>),
     /// A prompt, once.
     Prompt(BlobId),

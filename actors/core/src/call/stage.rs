@@ -96,6 +96,8 @@ pub enum Stage {
     Fax(crate::fax::FaxCall),
     /// The caller hears an outage notice, or its callback offer.
     Outage(OutageNotice),
+    /// The caller hears their own audio.
+    EchoTest(EchoTest),
 }
 
 /// Answering-machine detection.
@@ -118,6 +120,15 @@ pub struct TrainingTurn {
     /// The silence that ends the reply.
     pub silence_ms: u64,
     /// The timeout of the reply.
+    pub until: TimeMs,
+}
+
+/// The echo test.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EchoTest {
+    /// The language of the introduction; `None` once it has been played.
+    pub intro: Option<Language>,
+    /// When the call ends.
     pub until: TimeMs,
 }
 

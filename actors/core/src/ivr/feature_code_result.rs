@@ -75,6 +75,10 @@ pub enum ReportPhrase {
     Digits(String),
     /// Follow Me is on, or off.
     FollowMe(bool),
+    /// The business hours are closed.
+    NightModeOn,
+    /// They are open.
+    NightModeOff,
 }
 
 /// The names of the recordings that say this.
@@ -107,6 +111,8 @@ pub fn report_prompts<'t>(language: impl Numerals<'t>, said: &ReportPhrase) -> V
         ReportPhrase::FollowMe(false) => "follow-me-off",
         ReportPhrase::Silent => "phone-silent",
         ReportPhrase::Rings => "phone-rings",
+        ReportPhrase::NightModeOn => "night-on",
+        ReportPhrase::NightModeOff => "night-off",
         ReportPhrase::Name { place, .. } => return number(language, (*place).into()),
         ReportPhrase::Digits(digits) => {
             let digits = digits.chars().filter_map(|one| one.to_digit(10));

@@ -139,6 +139,8 @@ pub enum Announcement {
     OptedOut,
     /// To an outside number: which digits accept and decline the call.
     ConfirmCall,
+    /// The introduction to the echo test.
+    EchoIntro,
 }
 
 impl Announcement {
@@ -231,6 +233,7 @@ pub fn announcement_prompts<'t>(
         Announcement::PinWrong(_) => vec!["pin-wrong", "mail-pin"],
         Announcement::PinRefused => vec!["pin-refused"],
         Announcement::RoomFull => vec!["room-full"],
+        Announcement::EchoIntro => vec!["echo-test"],
         Announcement::SoundMissing => vec!["sound-missing"],
         Announcement::NotCalled => vec!["not-called"],
         Announcement::NoAgent => vec!["no-agent"],

@@ -67,6 +67,8 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("RouteSpec.pattern", 3),
     ("RouteSpec.prepend", 3),
     ("RouteSpec.extensions", 3),
+    ("HoursSpec.night", 3),
+    ("Codes.echo_test", 3),
     ("ResponseCounts.deferred", 3),
     ("ScoreRow.contact", 3),
     ("CallRow.return_path", 3),
@@ -160,6 +162,7 @@ variants! {
            VoicemailRetrieval=Collecting VoicemailPreview=Hearing Reporting SecureDtmf=Confiding
            Arriving;
         2: Preview Outdial Detecting Connecting AbandonMessage HotDesk Paging Training Fax Outage;
+        3: EchoTest;
     }
     crate::cluster::host::AddressBarReason as Bar {
         1: NotHere NoNetwork LinkDown NoRights PortTaken Answers Refused;
@@ -215,6 +218,7 @@ variants! {
            Outcome HelpCalled NoLastCaller Waiting ForwardsTo ForwardEnded ForwardsEnded Silent
            Rings Name Digits;
         3: FollowMe;
+        3: NightModeOn NightModeOff;
     }
     crate::ivr::flow::MenuAnswer as MenuAnswer {
         1: Silence Key Digits Code Found Unknown Unchecked;
@@ -233,6 +237,7 @@ variants! {
         3: ConfirmCall;
         3: TargetFailed CallFailed InvalidExtension DirectorySearch DirectoryChoice DirectoryNoMatch
            DirectoryNoMore;
+        3: EchoIntro;
     }
     crate::ivr::speech::CallFailure as CallFailure { 3: Busy Unavailable Other; }
     crate::ivr::speech::Language as Language { 1: En Zh; 2: Pack; }

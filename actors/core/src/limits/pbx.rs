@@ -12,6 +12,9 @@ pub const PAGE_RING_MS: u64 = 5_000;
 /// A page ends after this, so that a handset left off-hook does not occupy every phone, ms.
 pub const PAGE_MS: u64 = 300_000;
 
+/// An echo test ends after this, so that a forgotten one frees the extension, ms.
+pub const ECHO_TEST_MS: u64 = 300_000;
+
 /// Blocklist entries, which are held in memory; more are refused.
 pub const BLOCKLIST_ENTRIES: usize = 10_000;
 

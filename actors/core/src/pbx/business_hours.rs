@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{HoursName, TenantId};
+use crate::ids::{Extension, HoursName, TenantId};
 use crate::limits;
 use crate::time::TimeMs;
 
@@ -36,7 +36,7 @@ pub struct Day {
     pub day: i8,
 }
 
-/// Opening hours as a site gives them. `apply` keeps them and never looks inside.
+/// Business hours as a site gives them. `apply` never reads the schedule itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoursSpec {
     /// Time zone of the clock: a name of the IANA database.
@@ -45,6 +45,20 @@ pub struct HoursSpec {
     pub week: [Vec<Span>; 7],
     /// Days on which other spans apply; most of these days have none.
     pub holidays: std::collections::BTreeMap<Day, Vec<Span>>,
+    /// Their night mode toggle.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub night: NightModeSpec,
+}
+
+/// The feature code that overrides business hours.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NightModeSpec {
+    /// The code, which is also the number of its BLF key; empty = none.
+    pub code: String,
+    /// The extensions that may dial it.
+    pub extensions: std::collections::BTreeSet<Extension>,
+    /// Night mode outlasts scheduled changes.
+    pub is_sticky: bool,
 }
 
 /// When hours are open, worked out so far.

@@ -58,6 +58,10 @@ pub enum FeatureCode {
     Intercom(Extension),
     /// The number of a paging group. Like a code, it cannot be reached by transfer or forwarding, or from a trunk.
     Page(String),
+    /// Toggles the night mode of these business hours.
+    NightMode(HoursName),
+    /// `*43`; see `State::or_echo_test`.
+    EchoTest,
     /// `*97`: plays the messages of the extension, or of the one behind it.
     Messages(Option<Extension>),
     /// `*10`: the agent takes the next task of a campaign.
@@ -98,7 +102,8 @@ impl FeatureCode {
             _ if digits == codes.dnd_on => Some(Self::DoNotDisturb(true)),
             _ if digits == codes.dnd_off => Some(Self::DoNotDisturb(false)),
             _ if digits == codes.next_task => Some(Self::NextTask),
-            _ => Self::from_digits(digits),
+            _ => Self::from_digits(digits)
+                .or_else(|| site.night_mode_hours(digits).cloned().map(Self::NightMode)),
         }
     }
 

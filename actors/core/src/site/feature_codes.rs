@@ -42,6 +42,10 @@ pub struct FeatureCodes {
     /// Calls the extension that follows with auto-answer. Off by default, since it opens a microphone.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub intercom: String,
+    /// The echo test. It yields to every other code and number.
+    #[serde(skip_serializing_if = "is_usual_echo_test")]
+    #[default(ECHO_TEST.to_owned())]
+    pub echo_test: String,
     /// During a talk: the number follows of a party that is asked before the other one is passed on.
     #[serde(skip_serializing_if = "is_usual_transfer")]
     #[default(TRANSFER.to_owned())]
@@ -79,6 +83,12 @@ const TRANSFER: &str = "*2";
 
 fn is_usual_transfer(code: &str) -> bool {
     code == TRANSFER
+}
+
+const ECHO_TEST: &str = "*43";
+
+fn is_usual_echo_test(code: &str) -> bool {
+    code == ECHO_TEST
 }
 
 /// As for [`TRANSFER`].

@@ -1,11 +1,11 @@
-//! Site settings for paging and the emergency caller ID.
+//! Site settings for paging, night mode, parking and the emergency caller ID.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
 use super::Site;
-use crate::ids::Extension;
+use crate::ids::{Extension, HoursName};
 
 /// A paging group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,6 +17,12 @@ pub struct PageSpec {
 }
 
 impl Site {
+    /// The business hours that this feature code toggles.
+    pub fn night_mode_hours(&self, code: &str) -> Option<&HoursName> {
+        let mut hours = self.hours.iter().filter(|_| !code.is_empty());
+        hours.find_map(|(name, spec)| (spec.night.code == code).then_some(name))
+    }
+
     /// The caller ID of an extension's emergency calls, if it has its own.
     pub fn emergency_caller_id(&self, extension: &Extension) -> Option<&String> {
         self.extensions.get(extension)?.emergency_caller_id.as_ref()

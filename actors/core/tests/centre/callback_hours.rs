@@ -24,6 +24,7 @@ fn office() -> Site {
         timezone: "UTC".to_string(),
         week: std::array::from_fn(|_| vec![Span { from: 60, to: 240 }]),
         holidays: std::collections::BTreeMap::new(),
+        ..HoursSpec::default()
     };
     site.hours.insert(HoursName::from("office"), spec);
     let spec = site.queues.get_mut(&QueueName::from("support"));

@@ -45,6 +45,7 @@ pub fn site_with(closed: AfterHoursAction) -> Site {
         timezone: "UTC".to_string(),
         week: std::array::from_fn(|_| vec![Span { from: 60, to: 240 }]),
         holidays: std::collections::BTreeMap::new(),
+        ..HoursSpec::default()
     };
     site.hours.insert(HoursName::from("office"), spec);
     let number = site.numbers.get_mut("4008").expect("the site has it");
@@ -74,14 +75,14 @@ fn to_sales() -> World {
 }
 
 /// The queue a caller of 4008 is led to now.
-fn led_to(world: &mut World) -> String {
+pub fn led_to(world: &mut World) -> String {
     let call = world.call("anonymous", "4008");
     let visit = world.row(call).visit.expect("the caller waits");
     world.leaves(call);
     visit.queue.to_string()
 }
 
-fn say(world: &mut World, open: Option<bool>, for_ms: u64) -> Reply {
+pub fn say(world: &mut World, open: Option<bool>, for_ms: u64) -> Reply {
     let until = TimeMs(world.now + for_ms);
     world.act(Action::Override {
         hours: HoursName::from("office"),

@@ -44,7 +44,7 @@ fn wish(tag: &str, watched: &str) -> Subscribe {
     }
 }
 
-fn subscribe(world: &mut World, tag: &str, watched: &str) -> Reply {
+pub fn subscribe(world: &mut World, tag: &str, watched: &str) -> Reply {
     world.propose(Command::Subscribe(wish(tag, watched)))
 }
 
@@ -52,7 +52,7 @@ fn rows(world: &World) -> Vec<SubscriptionRow> {
     world.state(|state| state.subscriptions.values().cloned().collect())
 }
 
-fn woken(world: &World, number: &str) -> bool {
+pub fn woken(world: &World, number: &str) -> bool {
     let (tenant, extension) = extension(number);
     let wakes = world.copy.wakes.take();
     wakes.contains(&Wake::Watched(tenant, extension))

@@ -155,6 +155,7 @@ fn closed_numbers_hours_and_unknown_prices_refuse_a_call() {
             timezone: "UTC".to_string(),
             week: std::array::from_fn(|_| vec![Span { from: 60, to: 240 }]),
             holidays: BTreeMap::new(),
+            ..HoursSpec::default()
         };
         site.hours.insert(HoursName::from("office"), spec);
     });

@@ -242,6 +242,7 @@ fn busy_site() -> Site {
         timezone: "UTC".to_string(),
         week: std::array::from_fn(|_| vec![Span { from: 0, to: 5 }]),
         holidays: std::collections::BTreeMap::new(),
+        ..HoursSpec::default()
     };
     site.hours.insert(HoursName::from("office"), spec);
     let members = (1_003..=1_006).map(|n: u32| Extension::from(n.to_string()));

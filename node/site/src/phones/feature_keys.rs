@@ -1,5 +1,6 @@
-//! Provisioned BLF keys for parking slots, DND and agent state.
+//! Provisioned BLF keys for parking slots, night mode, DND and agent state.
 
+use strowger_core::ids::HoursName;
 use strowger_core::pbx::blf::BlfToggle;
 use strowger_core::site::{Site, Target};
 
@@ -9,6 +10,11 @@ pub(crate) fn parse(site: &Site, text: &str) -> Option<Result<Target, String>> {
     let (kind, name) = text.split_once(':')?;
     let number = match kind {
         "parking" => name.to_owned(),
+        "night" => site
+            .hours
+            .get(&HoursName::from(name))
+            .map(|spec| spec.night.code.clone())
+            .unwrap_or_default(),
         "dnd" => BlfToggle::Dnd.number(site, name),
         "signed_in" => BlfToggle::SignedIn.number(site, name),
         "not_ready" => BlfToggle::NotReady.number(site, name),
@@ -27,6 +33,9 @@ pub(crate) const REMEDY: &str = "add its parking slot, extension or feature code
 pub(super) fn label(site: &Site, number: &str) -> Option<String> {
     if site.parking.contains_key(number) {
         return Some(format!("Park {number}"));
+    }
+    if let Some(hours) = site.night_mode_hours(number) {
+        return Some(format!("Night {hours}"));
     }
     let (toggle, extension) = BlfToggle::parse(site, number)?;
     let name = match toggle {

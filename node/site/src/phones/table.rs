@@ -91,7 +91,7 @@ fn target(site: &Site, text: &str) -> Result<Target, PhoneValidationError> {
         Some(("outside", number)) if !number.is_empty() => Ok(Target::Outside(number.to_owned())),
         _ => {
             let next = "use extension:NUMBER, queue:NAME, ring_group:NAME, menu:NAME, flow:NAME, \
-             mailbox:NAME, parking:SLOT, dnd:NUMBER, signed_in:NUMBER, not_ready:NUMBER or outside:NUMBER";
+             mailbox:NAME, parking:SLOT, night:HOURS, dnd:NUMBER, signed_in:NUMBER, not_ready:NUMBER or outside:NUMBER";
             Err((format!("invalid BLF target \"{text}\""), next.to_owned()))
         }
     }

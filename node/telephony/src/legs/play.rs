@@ -128,6 +128,9 @@ impl NodeLegs {
                     )
                 })
                 .and_then(|()| engine.bridge(key, leg_key(*other))),
+            Audio::Mix(sources) if sources.iter().eq([&leg]) => {
+                engine.stop_playing(key).and_then(|()| engine.echo(key))
+            }
             Audio::Mix(others) => {
                 let others: Vec<_> = others.iter().copied().map(leg_key).collect();
                 engine

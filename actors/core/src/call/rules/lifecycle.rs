@@ -104,7 +104,7 @@ impl State {
         {
             return Destination::Extension(row.extension.clone());
         }
-        destination
+        self.or_echo_test(site, (&arrived.from, &arrived.to), destination)
     }
 
     /// A blocked call leaves a CDR, but takes no channel and causes no CRM lookup.

@@ -97,6 +97,7 @@ impl Stage {
             Self::Pickup(stage) => stage,
             Self::Parked(stage) => stage,
             Self::Paging(stage) => stage,
+            Self::EchoTest(stage) => stage,
             Self::Training(stage) => stage,
             Self::Fax(stage) => stage,
             Self::Outage(stage) => stage,

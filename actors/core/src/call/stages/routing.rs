@@ -102,6 +102,14 @@ impl State {
                 let by = self.calls.get(&id)?.from.extension.clone();
                 self.route_to_room(id, room, by.as_ref())
             }
+            Destination::Code(FeatureCode::NightMode(hours), extension) => {
+                self.toggle_night_mode(id, &(tenant, extension), &hours);
+                None
+            }
+            Destination::Code(FeatureCode::EchoTest, extension) => {
+                self.start_echo_test(id, &(tenant, extension));
+                None
+            }
             Destination::Code(FeatureCode::SignIn, extension) => {
                 self.handle_sign_in_code(id, &(tenant, extension));
                 None

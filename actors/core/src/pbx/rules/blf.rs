@@ -20,16 +20,20 @@ impl State {
     /// True for a number that a phone can subscribe to.
     pub fn is_watchable(&self, site: &Site, number: &Extension) -> bool {
         site.extensions.contains_key(number)
+            || site.night_mode_hours(number.as_str()).is_some()
             || self.has_level(2)
                 && (site.parking.contains_key(number.as_str())
                     || BlfToggle::parse(site, number.as_str()).is_some())
     }
 
-    /// True while the BLF key of a parking slot or of a [`BlfToggle`] is lit.
+    /// True while the BLF key of a parking slot, of night mode or of a [`BlfToggle`] is lit.
     pub fn is_feature_lit(&self, (tenant, number): &TenantKey<Extension>) -> bool {
         let Some(site) = self.site(tenant) else {
             return false;
         };
+        if let Some(hours) = site.night_mode_hours(number.as_str()) {
+            return !self.is_open(tenant, hours);
+        }
         if site.parking.contains_key(number.as_str()) {
             return self.parked_call(tenant, number.as_str()).is_some();
         }
@@ -288,7 +292,12 @@ impl State {
                 .chain([extension])
                 .map(move |number| (tenant.clone(), number))
         });
+        let night_keys = self.hours.changed().filter_map(|(tenant, hours)| {
+            let code = &self.site(tenant)?.hours.get(hours)?.night.code;
+            Some((tenant.clone(), Extension::from(code.as_str())))
+        });
         let changed = stations
+            .chain(night_keys)
             .chain(toggled)
             .chain(slots)
             .chain(phones)

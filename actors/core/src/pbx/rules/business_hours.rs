@@ -5,7 +5,6 @@
 
 use crate::ids::{HoursName, TenantId};
 use crate::limits;
-use crate::operations::event::Value;
 use crate::pbx::business_hours::{HoursRow, OpenTimes, Override};
 use crate::site::Site;
 use crate::state::command::{Rejection, Reply};
@@ -146,17 +145,7 @@ impl State {
             let why = String::from("hours are opened or closed for a year at most");
             return Err(Rejection::Conflict(why));
         }
-        if let Some(row) = self.hours.get_mut(&key) {
-            row.spoken = open.map(|open| Override { open, until });
-        }
-        let word = match open {
-            Some(true) => "open",
-            Some(false) => "closed",
-            None => "as_scheduled",
-        };
-        let end = open.map(|_| until.rfc3339());
-        let fields = [("state", Value::from(word)), ("until", Value::from(end))];
-        self.event("hours.override", &key.1, fields);
+        self.store_hours_override(&key, open.map(|open| Override { open, until }));
         self.look_at_hours(&key);
         Ok(())
     }

@@ -2,10 +2,12 @@
 //! that the state of an agent is known without a search. And which agent sits at which extension.
 
 use crate::acd::agent::AgentRow;
-use crate::call::{CallRow, LegRole, LegRow};
 use crate::ids::{AgentId, CallId, Extension, TenantId};
 use crate::ivr::speech::Language;
+use crate::call::{CallRow, Caller, LegRole, LegRow};
+use crate::pbx::dial_plan::{Destination, FeatureCode};
 use crate::security::user::UserRow;
+use crate::site::Site;
 use crate::state::command::Rejection;
 use crate::state::{State, TenantKey, Wake};
 use crate::time::TimeMs;
@@ -14,6 +16,24 @@ use crate::time::TimeMs;
 const SIGN_IN: &str = "*11";
 
 impl State {
+    /// The echo test, if an extension has dialled its code and that means nothing else in the site; else `routed`.
+    pub fn or_echo_test(
+        &self,
+        site: &Site,
+        (from, to): (&Caller, &str),
+        routed: Destination,
+    ) -> Destination {
+        let is_echo = !to.is_empty()
+            && to == site.codes.echo_test
+            && matches!(routed, Destination::Refused(_) | Destination::Trunk { .. })
+            && !site.numbers.contains_key(to)
+            && self.has_level(3);
+        match from.extension.as_ref().filter(|_| is_echo) {
+            Some(extension) => Destination::Code(FeatureCode::EchoTest, extension.clone()),
+            None => routed,
+        }
+    }
+
     pub(crate) fn station_of(call: &CallRow, role: &LegRole) -> Option<TenantKey<Extension>> {
         let extension = match role {
             LegRole::Caller => call.from.extension.clone()?,

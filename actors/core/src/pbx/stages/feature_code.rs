@@ -115,6 +115,8 @@ impl State {
             | FeatureCode::FollowMe { .. }
             | FeatureCode::Intercom(_)
             | FeatureCode::Page(_)
+            | FeatureCode::NightMode(_)
+            | FeatureCode::EchoTest
             | FeatureCode::PickUp(_)
             | FeatureCode::Messages(_) => Ok(()),
         }
@@ -157,6 +159,8 @@ impl State {
             // Carried out where the call arrives.
             FeatureCode::Intercom(_)
             | FeatureCode::Page(_)
+            | FeatureCode::NightMode(_)
+            | FeatureCode::EchoTest
             | FeatureCode::PickUp(_)
             | FeatureCode::Messages(_) => Err(Rejection::NotFound(String::from("call"))),
             FeatureCode::SignIn
@@ -197,6 +201,8 @@ impl State {
             FeatureCode::DoNotDisturb(false) => vec![ReportPhrase::Rings],
             FeatureCode::Intercom(_)
             | FeatureCode::Page(_)
+            | FeatureCode::NightMode(_)
+            | FeatureCode::EchoTest
             | FeatureCode::PickUp(_)
             | FeatureCode::Messages(_) => Vec::new(),
             FeatureCode::CallAgain => vec![ReportPhrase::NoLastCaller],

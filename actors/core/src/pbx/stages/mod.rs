@@ -3,6 +3,7 @@
 pub(crate) mod conference;
 pub(crate) mod conference_pin;
 pub(crate) mod consulting;
+pub(crate) mod echo_test;
 pub(crate) mod feature_code;
 pub(crate) mod originating;
 pub(crate) mod paging;

@@ -47,7 +47,7 @@ impl State {
     pub fn predict_rejection(&self, tenant: &TenantId, from: &Caller, to: &str) -> Option<Cause> {
         let site = self.site(tenant)?;
         let is_open = |hours: &HoursName| self.is_open(tenant, hours);
-        match route(site, is_open, from, to) {
+        match self.or_echo_test(site, (from, to), route(site, is_open, from, to)) {
             Destination::Refused(cause) => Some(cause),
             Destination::Extension(extension) => {
                 let calls_itself = from.extension.as_ref() == Some(&extension);

@@ -98,6 +98,9 @@ impl State {
         {
             return None;
         }
+        if call.to == site.codes.echo_test && call.legs.len() == 1 && self.has_level(3) {
+            return None;
+        }
         let mut answered = call.legs.iter().filter(|leg| {
             matches!(leg.role, LegRole::Extension(_)) && leg.answered_at.is_some() && !leg.late
         });

@@ -89,7 +89,6 @@ impl RouteDryRun {
             None => route(site, is_open, from, state.without_agent_number(to)),
         };
         let destination = state.or_direct_voicemail(site, from, to, destination);
-        let destination = state.or_follow_me_code(site, from, to, destination);
         let destination = state.or_echo_test(site, (from, to), destination);
         let outage = outages::treatment(state, site, (from, to), &destination, self.hours.at);
         let happens = outage
@@ -241,6 +240,10 @@ fn rule(
         Destination::Code(FeatureCode::Intercom(to), _) => {
             return Some(format!("intercom to {to}"));
         }
+        Destination::Code(FeatureCode::NightMode(hours), _) => {
+            return Some(format!("night mode of [[hours]] {hours}"));
+        }
+        Destination::Code(FeatureCode::EchoTest, _) => return Some("echo test".to_owned()),
         Destination::Code(..) => return Some("feature code".to_owned()),
         Destination::Emergency { number } => return Some(format!("emergency number {number}")),
         Destination::Parking(place) => return Some(format!("[[park]] {place}")),
@@ -417,6 +420,11 @@ fn refused(
         }
         Destination::Code(FeatureCode::Intercom(to), _) => {
             auto_answer_refusal(state.intercom_rejection(&own?, to)?)
+        }
+        Destination::Code(FeatureCode::NightMode(hours), by)
+            if !site.hours.get(hours)?.night.extensions.contains(by) =>
+        {
+            "the extension is not in `night_extensions`"
         }
         Destination::Refused(Cause::UNKNOWN_NUMBER)
             if site.has_route(to) && site.route_for(from.extension.as_ref(), to).is_none() =>

@@ -1,0 +1,142 @@
+//! The night mode keys of `[[hours]]`.
+
+use strowger_core::ids::{Extension, HoursName};
+use strowger_core::pbx::dial_plan::FeatureCode;
+use strowger_platform::fault::OperatorError;
+use strowger_platform::toml_reader::Located;
+
+use super::keys::{HoursKey, one_of};
+use super::read::{Part, SiteReader, value_error};
+use super::{codes, paging, range, words};
+
+pub(super) const CODE: HoursKey = HoursKey::text(
+    "night_code",
+    "\"*280\"",
+    "feature code and BLF key that toggles [night mode](../operators/business-hours.md#night-mode)",
+    |_, hours, text| {
+        hours.night.code = codes::parse_code(text)?;
+        Ok(())
+    },
+)
+.since(3)
+.requires("night_extensions")
+.display_with(|hours| words::optional(Some(&hours.night.code).filter(|code| !code.is_empty())));
+
+pub(super) const EXTENSIONS: HoursKey = HoursKey::manual(
+    "night_extensions",
+    "[\"1001\"]",
+    "extensions or ranges that may toggle night mode",
+)
+.since(3)
+.requires("night_code")
+.display_with(|hours| {
+    words::list(range::collapse(
+        hours.night.extensions.iter().map(Extension::as_str),
+    ))
+});
+
+pub(super) const UNTIL: HoursKey = HoursKey::text(
+    "night_until",
+    "\"schedule\"",
+    "when night mode ends: at the next opening (`schedule`), or only when `toggled`",
+    |_, hours, text| {
+        hours.night.is_sticky = one_of(
+            &text,
+            "a valid value for `night_until`",
+            &[false, true],
+            until,
+        )?;
+        Ok(())
+    },
+)
+.since(3)
+.requires("night_code")
+.display_with(|hours| until(hours.night.is_sticky).to_owned());
+
+fn until(is_sticky: bool) -> &'static str {
+    if is_sticky { "toggled" } else { "schedule" }
+}
+
+/// Keys that refer to extensions and codes, which are read after the hours.
+pub(super) struct NightModeKeys {
+    hours: HoursName,
+    code: Located<String>,
+    extensions: Vec<Located<String>>,
+}
+
+impl NightModeKeys {
+    pub(super) fn read(
+        part: &mut Part<'_, '_>,
+        hours: &str,
+    ) -> Result<Option<Self>, OperatorError> {
+        let extensions = part.texts("night_extensions")?.unwrap_or_default();
+        let code = part
+            .text("night_code")?
+            .filter(|code| !code.value.is_empty());
+        Ok(code.map(|code| Self {
+            hours: hours.into(),
+            code,
+            extensions,
+        }))
+    }
+}
+
+impl SiteReader<'_> {
+    pub(super) fn resolve_night_modes(&mut self, all: &[NightModeKeys]) {
+        for keys in all {
+            if let Err(error) = self.resolve_night_mode(keys) {
+                self.noted.add(error);
+            }
+        }
+    }
+
+    fn resolve_night_mode(&mut self, keys: &NightModeKeys) -> Result<(), OperatorError> {
+        let own = FeatureCode::NightMode(keys.hours.clone());
+        codes::check_unused(&self.read.site, &keys.code, Some(&own))?;
+        let extensions = paging::extensions(self, &keys.extensions)?;
+        if extensions.is_empty() {
+            return Err(value_error(
+                "nobody may dial `night_code`",
+                "list an extension in `night_extensions`",
+                &keys.code.place,
+            ));
+        }
+        if let Some(spec) = self.read.site.hours.get_mut(&keys.hours) {
+            spec.night.extensions = extensions;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    #[test]
+    fn night_mode_needs_a_free_code_and_known_extensions() {
+        let read = |code: &str, extensions: &str| {
+            let text = format!(
+                "[cluster]\nservice_addresses = ['192.0.2.1']\n[tenant]\nname = 't'\ndomain = 't.example'\n\
+                 [[extension]]\nrange = '1001-1003'\n[[hours]]\nname = 'office'\nmon = '09:00-17:00'\n\
+                 night_code = '{code}'\nnight_extensions = [{extensions}]\n"
+            );
+            crate::read("site.toml", &text, &BTreeMap::new())
+        };
+        let site = read("*280", "'1001-1002'").expect("valid").site;
+        let hours = site.night_mode_hours("*280").expect("the code is known");
+        assert_eq!(site.hours[hours].night.extensions.len(), 2);
+        for (code, extensions, expected) in [
+            ("*80", "'1001'", "conflicts"),
+            ("*115", "'1001'", "conflicts"),
+            ("*781001", "'1001'", "conflicts"),
+            ("*280", "'1004'", "unknown extension"),
+            ("*280", "", "nobody may"),
+        ] {
+            let error = read(code, extensions)
+                .map(drop)
+                .expect_err(code)
+                .to_string();
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+}
