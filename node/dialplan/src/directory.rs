@@ -207,7 +207,7 @@ fn is_here(site: &Site, text: &str) -> bool {
     emergency_service(site, text).is_some()
         || site.extensions.contains_key(&Extension::from(text))
         || site.numbers.contains_key(text)
-        || site.parking.contains_key(text)
+        || site.is_parking(text)
         || site.room_at(text).is_some()
         || FeatureCode::for_site(site, text).is_some()
 }

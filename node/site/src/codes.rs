@@ -103,7 +103,7 @@ pub(super) fn check_unused(
         || BlfToggle::parse(site, digits).is_some()
         || site.extensions.contains_key(&Extension::from(digits))
         || site.numbers.contains_key(digits)
-        || site.parking.contains_key(digits)
+        || site.is_parking(digits)
         || site.room_at(digits).is_some();
     if is_used {
         let what = format!("feature code {digits} conflicts with another code or number");

@@ -138,6 +138,15 @@ fn numbers(site: &Site) -> Vec<String> {
         let places = parking.join(", ");
         lines.push(format!("{places}: parking slots"));
     }
+    let lots: BTreeSet<&String> = site
+        .parking
+        .values()
+        .filter_map(|slot| slot.lot.as_ref())
+        .collect();
+    lines.extend(
+        lots.iter()
+            .map(|lot| format!("{lot}: parks in the first free slot")),
+    );
     lines.extend(site.rooms.iter().map(|(number, room)| {
         let others = room.numbers.iter().map(|other| format!(", {other}"));
         let others: String = others.collect();

@@ -320,9 +320,10 @@ const ROWS: &[Row] = &[
     ),
     (
         "[[park]]",
-        "parkpos slots slot positions number numbers parkext",
+        "parkpos slots slot positions numbers",
         "use `range`",
     ),
+    ("[[park]]", "parkext lot", "use `number`"),
     (
         "[[park]]",
         "parkingtime timeout parking_time",

@@ -91,7 +91,7 @@ impl SiteReader<'_> {
                 site.extensions.contains_key(&Extension::from(digits)),
             ),
             ("number", site.numbers.contains_key(digits)),
-            ("parking slot", site.parking.contains_key(digits)),
+            ("parking slot", site.is_parking(digits)),
             ("conference room", site.room_at(digits).is_some()),
         ];
         if let Some((kind, _)) = uses.into_iter().find(|(_, is_taken)| *is_taken) {

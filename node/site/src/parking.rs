@@ -4,15 +4,50 @@ use strowger_core::ids::Extension;
 use strowger_core::pbx::parking::ParkSpec;
 use strowger_platform::fault::{OperatorError, code};
 
-use super::emergency;
 use super::keys::{ParkKey, fill};
-use super::read::{Part, SiteReader, duplicate, expand_names, validate_name};
+use super::read::{Part, SiteReader, duplicate, expand_names, invalid_value, validate_name};
+use super::{emergency, words};
 use crate::limits;
 
 pub(super) const PARK: &[ParkKey] = &[
     ParkKey::manual("range", "\"701-720\"", "parking slot number or range")
         .since(1)
         .required(),
+    ParkKey::text(
+        "number",
+        "\"700\"",
+        "parking lot number: a transfer to it takes the first free slot, which is announced",
+        |reading, park, text| {
+            let site = &reading.read.site;
+            validate_name(&text)?;
+            if !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
+                return Err(invalid_value(
+                    &text,
+                    "a valid parking lot number",
+                    "use digits only",
+                ));
+            }
+            emergency::check_conflict(site, &text)?;
+            if site.extensions.contains_key(&Extension::from(&*text.value)) {
+                return Err(duplicate("extension", &text));
+            }
+            if site.parking.contains_key(&text.value) {
+                return Err(duplicate("parking slot", &text));
+            }
+            park.lot = Some(text.value);
+            Ok(())
+        },
+    )
+    .since(3)
+    .display_with(|park| words::optional(park.lot.as_ref())),
+    ParkKey::flag(
+        "announce_call",
+        "true",
+        "whether to call a parker who could not hear the slot, and announce it",
+        |park| &mut park.announce_call,
+    )
+    .since(3)
+    .requires("number"),
     ParkKey::seconds(
         "return_s",
         "120",
@@ -39,6 +74,9 @@ impl SiteReader<'_> {
                 .contains_key(&Extension::from(&*place.value))
             {
                 return Err(duplicate("extension", &place));
+            }
+            if spec.lot.as_ref() == Some(&place.value) || site.is_parking_lot(&place.value) {
+                return Err(duplicate("parking lot", &place));
             }
             if site.parking.len() >= limits::PARKING_PLACES_MAX {
                 let next = format!("use at most {}", limits::PARKING_PLACES_MAX);

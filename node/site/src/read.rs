@@ -681,8 +681,7 @@ impl<'a> SiteReader<'a> {
         if range.is_some() {
             numbers.retain(|number| {
                 let is_written = is_extension(number) || site.numbers.contains_key(number);
-                let is_other =
-                    emergency_service(site, number).is_some() || site.parking.contains_key(number);
+                let is_other = emergency_service(site, number).is_some() || site.is_parking(number);
                 !is_written && !is_other && site.room_at(number).is_none()
             });
         }
@@ -741,7 +740,7 @@ impl<'a> SiteReader<'a> {
         if site.extensions.contains_key(&extension) {
             return Err(duplicate("extension", number));
         }
-        if site.parking.contains_key(&number.value) {
+        if site.is_parking(&number.value) {
             return Err(duplicate("parking slot", number));
         }
         if site.room_at(&number.value).is_some() {

@@ -143,7 +143,7 @@ impl SiteReader<'_> {
             .contains_key(&Extension::from(&*number.value));
         let taken = [
             ("extension", is_extension),
-            ("parking slot", site.parking.contains_key(&number.value)),
+            ("parking slot", site.is_parking(&number.value)),
             ("conference room", site.room_at(&number.value).is_some()),
         ];
         match taken.into_iter().find(|(_, is_taken)| *is_taken) {

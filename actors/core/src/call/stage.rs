@@ -98,6 +98,8 @@ pub enum Stage {
     Outage(OutageNotice),
     /// The caller hears their own audio.
     EchoTest(EchoTest),
+    /// The consultation call of an attended transfer to a parking lot.
+    SlotReserved(SlotReservation),
 }
 
 /// Answering-machine detection.
@@ -442,6 +444,28 @@ pub struct CallbackOffer {
     pub until: TimeMs,
 }
 
+/// The announcement of a parking slot to the parker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SlotAnnouncement {
+    /// The parker's leg.
+    pub leg: LegId,
+    /// Its language.
+    pub language: Language,
+    /// Its timeout.
+    pub until: TimeMs,
+}
+
+/// A parking slot that is announced, and reserved until the transfer is completed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SlotReservation {
+    /// The slot.
+    pub slot: String,
+    /// The language of the announcement.
+    pub language: Language,
+    /// The timeout.
+    pub until: TimeMs,
+}
+
 /// A party is parked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parked {
@@ -449,6 +473,9 @@ pub struct Parked {
     pub place: String,
     /// When it comes back.
     pub until: TimeMs,
+    /// Set until the parker has heard the slot.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub announcement: Option<SlotAnnouncement>,
 }
 
 /// The phones of the extension that is to call ring.
@@ -467,6 +494,9 @@ pub struct Originating {
     /// The text that is spoken to it instead.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub says: Option<SpokenText>,
+    /// The report that is played to it instead.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub report: Option<FeatureCodeReport>,
 }
 
 /// The preview of a campaign task.

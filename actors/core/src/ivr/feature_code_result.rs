@@ -22,6 +22,20 @@ pub struct FeatureCodeReport {
     pub said: Vec<ReportPhrase>,
 }
 
+impl FeatureCodeReport {
+    /// The announcement of a parking slot.
+    pub fn parking_slot(language: Language, slot: &str) -> Self {
+        Self {
+            language,
+            result: ConfirmationTone::Done,
+            said: vec![
+                ReportPhrase::ParkingSlot,
+                ReportPhrase::Digits(slot.to_owned()),
+            ],
+        }
+    }
+}
+
 /// Something that is said in a report.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Said")]
@@ -79,6 +93,8 @@ pub enum ReportPhrase {
     NightModeOn,
     /// They are open.
     NightModeOff,
+    /// The number of a parking slot follows.
+    ParkingSlot,
 }
 
 /// The names of the recordings that say this.
@@ -113,6 +129,7 @@ pub fn report_prompts<'t>(language: impl Numerals<'t>, said: &ReportPhrase) -> V
         ReportPhrase::Rings => "phone-rings",
         ReportPhrase::NightModeOn => "night-on",
         ReportPhrase::NightModeOff => "night-off",
+        ReportPhrase::ParkingSlot => "park-slot",
         ReportPhrase::Name { place, .. } => return number(language, (*place).into()),
         ReportPhrase::Digits(digits) => {
             let digits = digits.chars().filter_map(|one| one.to_digit(10));

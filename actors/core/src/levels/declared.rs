@@ -69,6 +69,10 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("RouteSpec.extensions", 3),
     ("HoursSpec.night", 3),
     ("Codes.echo_test", 3),
+    ("ParkSpec.lot", 3),
+    ("ParkSpec.announce_call", 3),
+    ("Parked.announcement", 3),
+    ("Prompting.report", 3),
     ("ResponseCounts.deferred", 3),
     ("ScoreRow.contact", 3),
     ("CallRow.return_path", 3),
@@ -162,7 +166,7 @@ variants! {
            VoicemailRetrieval=Collecting VoicemailPreview=Hearing Reporting SecureDtmf=Confiding
            Arriving;
         2: Preview Outdial Detecting Connecting AbandonMessage HotDesk Paging Training Fax Outage;
-        3: EchoTest;
+        3: EchoTest SlotReserved;
     }
     crate::cluster::host::AddressBarReason as Bar {
         1: NotHere NoNetwork LinkDown NoRights PortTaken Answers Refused;
@@ -218,7 +222,7 @@ variants! {
            Outcome HelpCalled NoLastCaller Waiting ForwardsTo ForwardEnded ForwardsEnded Silent
            Rings Name Digits;
         3: FollowMe;
-        3: NightModeOn NightModeOff;
+        3: NightModeOn NightModeOff ParkingSlot;
     }
     crate::ivr::flow::MenuAnswer as MenuAnswer {
         1: Silence Key Digits Code Found Unknown Unchecked;

@@ -15,6 +15,9 @@ pub const PAGE_MS: u64 = 300_000;
 /// An echo test ends after this, so that a forgotten one frees the extension, ms.
 pub const ECHO_TEST_MS: u64 = 300_000;
 
+/// A parker or a removed conference participant is disconnected after this, even if their last prompt has not ended, ms.
+pub const FINAL_PROMPT_MS: u64 = 9_000;
+
 /// Blocklist entries, which are held in memory; more are refused.
 pub const BLOCKLIST_ENTRIES: usize = 10_000;
 

@@ -198,7 +198,7 @@ pub fn route(
             Destination::Refused(Cause::FORBIDDEN)
         };
     }
-    if site.parking.contains_key(to) && from.extension.is_some() {
+    if site.is_parking(to) && from.extension.is_some() {
         return Destination::Parking(to.to_owned());
     }
     if let Some(room) = site.room_at(to).filter(|_| trusted) {

@@ -7,10 +7,20 @@ use serde::{Deserialize, Serialize};
 pub struct ParkSpec {
     /// How long a party stays there before it comes back to the one that parked it, ms.
     pub return_ms: u64,
+    /// The number that parks in the first free slot of those that share it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub lot: Option<String>,
+    /// A parker who could not hear the slot is called with it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub announce_call: bool,
 }
 
 impl Default for ParkSpec {
     fn default() -> Self {
-        Self { return_ms: 120_000 }
+        Self {
+            return_ms: 120_000,
+            lot: None,
+            announce_call: false,
+        }
     }
 }

@@ -17,6 +17,18 @@ pub struct PageSpec {
 }
 
 impl Site {
+    /// True for the number of a parking lot.
+    pub fn is_parking_lot(&self, number: &str) -> bool {
+        self.parking
+            .values()
+            .any(|slot| slot.lot.as_deref() == Some(number))
+    }
+
+    /// True for the number of a parking slot or lot.
+    pub fn is_parking(&self, number: &str) -> bool {
+        self.parking.contains_key(number) || self.is_parking_lot(number)
+    }
+
     /// The business hours that this feature code toggles.
     pub fn night_mode_hours(&self, code: &str) -> Option<&HoursName> {
         let mut hours = self.hours.iter().filter(|_| !code.is_empty());

@@ -209,6 +209,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "pbx/stages/feature_code",
             "fax/stages/entry",
             "pbx/stages/paging",
+            "pbx/stages/parking_lot",
             "pbx/stages/pickup",
             "recording/rules/control",
             "recording/rules/policy",

@@ -88,6 +88,7 @@ mod outsourcing;
 mod own_crm;
 mod own_phone;
 mod paging;
+mod parking_lot;
 mod phone;
 mod pickup;
 mod provisioning;

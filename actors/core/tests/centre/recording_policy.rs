@@ -116,8 +116,13 @@ fn world(change: impl FnOnce(&mut Site, &mut CampaignSpec)) -> World {
             .get_mut(&"1001".into())
             .expect("the test has set it up")
             .client = Some("acme".into());
-        site.parking
-            .insert("701".into(), ParkSpec { return_ms: 60_000 });
+        site.parking.insert(
+            "701".into(),
+            ParkSpec {
+                return_ms: 60_000,
+                ..ParkSpec::default()
+            },
+        );
         campaign.client = Some("acme".into());
         change(site, campaign);
     });

@@ -80,6 +80,7 @@ impl Section {
             _ if !self.is_list => &[],
             "agent" => &["id", "range"],
             "faq" => &["client"],
+            "park" => &["range"],
             "route" => &["name", "prefix"],
             "number" => &["number", "range"],
             "extension" => &["range", "file"],

@@ -31,7 +31,7 @@ pub(crate) const REMEDY: &str = "add its parking slot, extension or feature code
 
 /// The label of such a key.
 pub(super) fn label(site: &Site, number: &str) -> Option<String> {
-    if site.parking.contains_key(number) {
+    if site.is_parking(number) {
         return Some(format!("Park {number}"));
     }
     if let Some(hours) = site.night_mode_hours(number) {

@@ -128,7 +128,8 @@ impl State {
         let site = self.site(tenant);
         let places = site.map(|site| site.parking.keys()).into_iter().flatten();
         let count = places.clone().count();
-        let mut free = places.filter(|place| self.parked_call(tenant, place).is_none());
+        let taken = self.taken_slots(tenant);
+        let mut free = places.filter(|place| !taken.contains(place.as_str()));
         let place = place.or_else(|| free.next().cloned()).ok_or_else(|| {
             Rejection::Conflict(match count {
                 0 => String::from("the site has no parking places; add [[park]]"),
@@ -136,7 +137,7 @@ impl State {
                 _ => format!("all {count} parking places are taken"),
             })
         })?;
-        if self.park_timeout_ms(tenant, &place).is_none() {
+        if !site.is_some_and(|site| site.is_parking(&place)) {
             return Err(Rejection::NotFound(format!("parking place {place}")));
         }
         self.transfer(tenant, id, (place, TransferMode::Nobody), by)

@@ -117,6 +117,9 @@ impl State {
         let Some(call) = self.calls.get(&other.call) else {
             return String::new();
         };
+        if let Some(slot) = call.reserved_slot() {
+            return slot.to_owned();
+        }
         if let Some(peer) = call.peers(other.leg).next() {
             return self.party_at(call, peer).number;
         }

@@ -71,6 +71,7 @@ impl CallRow {
 impl State {
     /// Ends a call: every live leg is to end, the queue is left, the outcome is fixed.
     pub(crate) fn clear_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
+        self.wake_slot_watchers(id);
         self.record_fax_end(id, ending);
         let now = self.meta.now;
         self.judge_bot_session(id, &BotStatus::Connecting, "");

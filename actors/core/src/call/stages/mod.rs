@@ -96,6 +96,7 @@ impl Stage {
             Self::AbandonMessage(stage) => stage,
             Self::Pickup(stage) => stage,
             Self::Parked(stage) => stage,
+            Self::SlotReserved(stage) => stage,
             Self::Paging(stage) => stage,
             Self::EchoTest(stage) => stage,
             Self::Training(stage) => stage,

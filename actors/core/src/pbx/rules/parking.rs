@@ -2,9 +2,11 @@
 //!
 //! Invariants: two calls are never parked at one place; no party can take all places.
 
+use std::collections::BTreeSet;
+
 use crate::call::stage::Stage;
 use crate::call::{CallRow, Cause, DesiredLegState};
-use crate::ids::{CallId, TenantId};
+use crate::ids::{CallId, Extension, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::pbx::transfer::TransferProgress;
@@ -87,12 +89,35 @@ impl State {
         self.calls.values().find(is_there).map(|call| call.id)
     }
 
-    /// Parties that this one has parked, as transfers name it.
-    fn parked_by(&self, tenant: &TenantId, by: &str) -> usize {
+    /// Updates the BLF key of an ending call's slot: the row may be gone by the end of the entry.
+    pub(crate) fn wake_slot_watchers(&mut self, id: CallId) {
+        let call = self.calls.get(&id);
+        let slot = call.and_then(|call| {
+            Some((
+                call.tenant.clone(),
+                Extension::from(self.parking_slot(call)?),
+            ))
+        });
+        if let Some(slot) = slot {
+            self.wake_watchers(&slot);
+        }
+    }
+
+    /// The slots that are occupied or reserved.
+    pub(crate) fn taken_slots(&self, tenant: &TenantId) -> BTreeSet<&str> {
+        let calls = self.calls.values().filter(|call| call.tenant == *tenant);
+        calls
+            .filter_map(|call| self.parking_slot(call).or(call.reserved_slot()))
+            .collect()
+    }
+
+    /// The slots that this party, as transfers name it, has filled or reserved.
+    pub(crate) fn parked_by(&self, tenant: &TenantId, by: &str) -> usize {
         let is_own = |call: &&CallRow| {
             let last = call.transfers.last();
             let is_by = last.is_some_and(|last| last.by == by);
-            call.tenant == *tenant && is_by && self.parking_slot(call).is_some()
+            let reserves = call.from.number == by && call.reserved_slot().is_some();
+            call.tenant == *tenant && (reserves || is_by && self.parking_slot(call).is_some())
         };
         self.calls.values().filter(is_own).count()
     }
@@ -102,7 +127,7 @@ impl State {
         let call = self.calls.get(&id).ok_or(Cause::FAILURE)?;
         let return_ms = self.park_timeout_ms(&call.tenant, place);
         let return_ms = return_ms.ok_or(Cause::UNKNOWN_NUMBER)?;
-        if self.parked_call(&call.tenant, place).is_some() {
+        if self.taken_slots(&call.tenant).contains(place) {
             return Err(Cause::PLACE_TAKEN);
         }
         let by = call.transfers.last().map(|last| last.by.as_str());

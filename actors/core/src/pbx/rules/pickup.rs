@@ -118,6 +118,12 @@ impl State {
         place: &str,
     ) -> Option<(Disposition, Cause)> {
         let tenant = self.calls.get(&id)?.tenant.clone();
+        if self.site(&tenant)?.is_parking_lot(place) {
+            return self
+                .reserve_slot(id, place)
+                .err()
+                .map(|cause| (Disposition::Rejected, cause));
+        }
         let call = self.parked_call(&tenant, place);
         if call.is_none() && self.has_party_on_hold(id) {
             self.await_parking(id);

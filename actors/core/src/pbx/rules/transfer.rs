@@ -35,7 +35,7 @@ impl Transfer {
     }
 
     /// When the phone of the party that passed the other one on is let go.
-    fn left_by(&self) -> TimeMs {
+    pub(crate) fn left_by(&self) -> TimeMs {
         let patience = if self.request == 0 {
             0
         } else {
@@ -168,7 +168,12 @@ impl CallRow {
     pub fn transfer_report_for(&self, leg: LegId) -> Option<TransferReport> {
         let asked = |one: &&Transfer| one.leg == leg && one.request != 0;
         let mut own = self.transfers.iter().rev().filter(asked);
-        own.next().map(Transfer::report)
+        let mut report = own.next()?.report();
+        // A phone hangs up when it gets the final status.
+        if self.is_announcing_slot_to(leg) {
+            report.status = 100;
+        }
+        Some(report)
     }
 }
 
@@ -277,7 +282,9 @@ impl State {
         let call = self.calls.get(&id);
         let all = call.into_iter().flat_map(|call| &call.transfers);
         let is_due = |one: &&Transfer| {
-            one.progress == TransferProgress::Over(Cause::NORMAL) && one.left_by() <= now
+            one.progress == TransferProgress::Over(Cause::NORMAL)
+                && one.left_by() <= now
+                && call.is_some_and(|call| !call.is_announcing_slot_to(one.leg))
         };
         let due: Vec<LegId> = all.filter(is_due).map(|one| one.leg).collect();
         for leg in due {

@@ -139,7 +139,7 @@ impl State {
             Destination::Script(_) if is_agent => return Err(Cause::FORBIDDEN),
             Destination::Script(script) => self.route_to_ivr(id, script),
             Destination::Parking(place) => {
-                self.park_at(id, &place)?;
+                self.park_by_transfer(id, &place, by)?;
                 None
             }
             Destination::Room(room) => {

@@ -8,4 +8,5 @@ pub(crate) mod feature_code;
 pub(crate) mod originating;
 pub(crate) mod paging;
 pub(crate) mod parked;
+pub(crate) mod parking_lot;
 pub(crate) mod pickup;

@@ -20,6 +20,7 @@ impl Stage {
             called: wish.called,
             plays: wish.plays,
             says: wish.says.clone(),
+            report: None,
         })
     }
 }
@@ -101,6 +102,10 @@ impl State {
         if let Some(recording) = wish.plays {
             call.stage = Stage::replaying(recording, now);
             return self.mark_recording_heard(recording);
+        }
+        if let Some(report) = &wish.report {
+            call.stage = Stage::Reporting(report.clone());
+            return;
         }
         if let Some(text) = &wish.says {
             call.stage = Stage::TtsPreview(TtsPreview { text: text.clone() });

@@ -6,14 +6,19 @@ use crate::call::stage::{Parked, Stage};
 use crate::call::stages::{StageHandler, unanswered_ending};
 use crate::call::{CallRow, Cause, Disposition, LegRole, LegRow, ObservedLegState};
 use crate::call_state::CallState;
-use crate::ids::CallId;
+use crate::ids::{CallId, LegId};
+use crate::ivr::feature_code_result::FeatureCodeReport;
 use crate::state::State;
 use crate::time::TimeMs;
 
 impl Stage {
     /// A party waits at a parking place, until then at most.
     pub(crate) fn parked(place: String, until: TimeMs) -> Self {
-        Self::Parked(Parked { place, until })
+        Self::Parked(Parked {
+            place,
+            until,
+            announcement: None,
+        })
     }
 }
 
@@ -25,6 +30,14 @@ impl StageHandler for Parked {
     fn audio(&self, call: &CallRow, leg: &LegRow, _observed: &CallObserved) -> Audio {
         if call.is_caller_leg(leg) {
             call.hold_audio()
+        } else if let Some(announcement) = self
+            .announcement
+            .filter(|_| call.is_announcing_slot_to(leg.id))
+        {
+            Audio::Report(FeatureCodeReport::parking_slot(
+                announcement.language,
+                &self.place,
+            ))
         } else {
             Audio::Silence
         }
@@ -47,7 +60,26 @@ impl StageHandler for Parked {
         Some(unanswered_ending(cause))
     }
 
+    fn on_leg_ended(&self, state: &mut State, call: CallId, leg: &LegRow) {
+        if let Some(announcement) = self.announcement.filter(|one| one.leg == leg.id) {
+            state.finish_slot_announcement(call);
+            state.call_parker(call, &self.place, announcement);
+        }
+    }
+
+    fn on_playback_finished(&self, state: &mut State, call: CallId) {
+        if self.announcement.is_some() {
+            state.finish_slot_announcement(call);
+        }
+    }
+
     fn on_deadline(&self, state: &mut State, call: CallId) {
+        if self
+            .announcement
+            .is_some_and(|one| one.until <= state.meta.now)
+        {
+            state.finish_slot_announcement(call);
+        }
         if self.until <= state.meta.now {
             state.recall_parked(call, &self.place);
         }
@@ -59,6 +91,20 @@ impl CallRow {
     pub fn parked_slot(&self) -> Option<&str> {
         match &self.stage {
             Stage::Parked(parked) => Some(&parked.place),
+            _ => None,
+        }
+    }
+
+    /// True while this leg hears the slot in which it has parked the caller. A phone that holds hears nothing.
+    pub(crate) fn is_announcing_slot_to(&self, leg: LegId) -> bool {
+        matches!(&self.stage, Stage::Parked(parked) if parked.announcement.is_some_and(|one| one.leg == leg))
+            && self.leg(leg).is_some_and(|leg| !leg.held)
+    }
+
+    /// The parking slot that this consultation call reserves.
+    pub(crate) fn reserved_slot(&self) -> Option<&str> {
+        match &self.stage {
+            Stage::SlotReserved(reservation) if self.joined.is_none() => Some(&reservation.slot),
             _ => None,
         }
     }

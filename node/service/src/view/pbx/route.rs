@@ -89,6 +89,7 @@ impl RouteDryRun {
             None => route(site, is_open, from, state.without_agent_number(to)),
         };
         let destination = state.or_direct_voicemail(site, from, to, destination);
+        let destination = state.or_follow_me_code(site, from, to, destination);
         let destination = state.or_echo_test(site, (from, to), destination);
         let outage = outages::treatment(state, site, (from, to), &destination, self.hours.at);
         let happens = outage
@@ -291,7 +292,7 @@ fn is_of_group(spec: &NumberSpec) -> bool {
 fn has(site: &Site, to: &str) -> bool {
     site.extensions.contains_key(&Extension::from(to))
         || site.numbers.contains_key(to)
-        || site.parking.contains_key(to)
+        || site.is_parking(to)
         || site.room_at(to).is_some()
         || outbound_route(site, to).is_some()
 }

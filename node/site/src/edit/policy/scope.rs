@@ -229,7 +229,7 @@ impl<'e> Scope<'e> {
                     .keys()
                     .any(|other| other.as_str().len() == name.len()))
             && !site.numbers.contains_key(name)
-            && !site.parking.contains_key(name)
+            && !site.is_parking(name)
             && site.room_at(name).is_none()
             && emergency_service(site, name).is_none()
     }
