@@ -84,6 +84,7 @@ impl Outbox {
                 Observation::KeyPressed { .. }
                     | Observation::Dialled { .. }
                     | Observation::PinTyped { .. }
+                    | Observation::ModeratorPinTyped { .. }
                     | Observation::MenuAnswered { .. }
             )
         };

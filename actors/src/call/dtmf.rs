@@ -23,7 +23,10 @@ const COMPLETE: char = '#';
 /// True for digits that end with a pause.
 fn is_typed(meaning: &InCallDtmfMode) -> bool {
     match meaning {
-        InCallDtmfMode::Number | InCallDtmfMode::Pin(_) | InCallDtmfMode::AgentPin(_) => true,
+        InCallDtmfMode::Number
+        | InCallDtmfMode::Pin(_)
+        | InCallDtmfMode::RoomPins { .. }
+        | InCallDtmfMode::AgentPin(_) => true,
         InCallDtmfMode::Codes(_) => false,
     }
 }
@@ -61,7 +64,10 @@ impl DigitBuffer {
         (self.leg, self.at) = (leg, Some(now));
         self.count = self.count.wrapping_add(1);
         let is_complete = match meaning {
-            InCallDtmfMode::Number | InCallDtmfMode::Pin(_) | InCallDtmfMode::AgentPin(_)
+            InCallDtmfMode::Number
+            | InCallDtmfMode::Pin(_)
+            | InCallDtmfMode::RoomPins { .. }
+            | InCallDtmfMode::AgentPin(_)
                 if key == COMPLETE =>
             {
                 true
@@ -69,6 +75,7 @@ impl DigitBuffer {
             InCallDtmfMode::Number
             | InCallDtmfMode::Codes(_)
             | InCallDtmfMode::Pin(_)
+            | InCallDtmfMode::RoomPins { .. }
             | InCallDtmfMode::AgentPin(_) => {
                 if self.keys.len() < limits::DIALLED_MAX {
                     self.keys.push(key);
@@ -77,6 +84,10 @@ impl DigitBuffer {
                     InCallDtmfMode::Number | InCallDtmfMode::AgentPin(_) => false,
                     InCallDtmfMode::Codes(codes) => codes.contains(&self.keys),
                     InCallDtmfMode::Pin(pin) => self.keys.len() >= pin.len(),
+                    InCallDtmfMode::RoomPins {
+                        participant,
+                        moderator,
+                    } => [participant, moderator].contains(&&self.keys),
                 }
             }
         };
@@ -118,7 +129,10 @@ impl CallState {
             return self.has_dialled(leg, keys, &meaning);
         }
         let pause = match &meaning {
-            InCallDtmfMode::Number | InCallDtmfMode::Pin(_) | InCallDtmfMode::AgentPin(_) => {
+            InCallDtmfMode::Number
+            | InCallDtmfMode::Pin(_)
+            | InCallDtmfMode::RoomPins { .. }
+            | InCallDtmfMode::AgentPin(_) => {
                 self.settle_keys(DtmfRecipient::Exchange);
                 limits::DIALLING_PAUSE
             }
@@ -169,6 +183,16 @@ impl CallState {
             InCallDtmfMode::Number => self.context.legs.normalize_dialled(leg, keys),
             // Many press # after the last key.
             InCallDtmfMode::Pin(_) | InCallDtmfMode::AgentPin(_) if keys.is_empty() => return,
+            InCallDtmfMode::RoomPins { moderator, .. } if keys == *moderator => {
+                return self.outbox.push(Observation::ModeratorPinTyped { leg });
+            }
+            InCallDtmfMode::RoomPins { participant, .. } => {
+                let is_right = keys == *participant;
+                if is_right || !keys.is_empty() {
+                    self.outbox.push(Observation::PinTyped { leg, is_right });
+                }
+                return;
+            }
             InCallDtmfMode::AgentPin(pin) => {
                 let is_right = pin.matches(&keys);
                 return self.outbox.push(Observation::PinTyped { leg, is_right });
@@ -221,6 +245,19 @@ mod tests {
         let mut typed = DigitBuffer::default();
         let keys = [(0, '1'), (1, '2'), (1, '3'), (1, '4'), (1, '9'), (1, '#')];
         assert_eq!(press(&mut typed, &keys, &pin), ["1234", "9"]);
+    }
+
+    #[test]
+    fn the_pins_of_a_moderated_room_may_differ_in_length() {
+        let pins = InCallDtmfMode::RoomPins {
+            participant: "12".into(),
+            moderator: "987".into(),
+        };
+        let keys: Vec<_> = "987125555#".chars().map(|key| (0, key)).collect();
+        assert_eq!(
+            press(&mut DigitBuffer::default(), &keys, &pins),
+            ["987", "12", "5555"]
+        );
     }
 
     #[test]

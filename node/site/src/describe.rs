@@ -155,7 +155,8 @@ fn numbers(site: &Site) -> Vec<String> {
         } else {
             ""
         };
-        format!("{number}{others}: conference room{with}")
+        let moderated = room.moderator_pin.as_ref().map_or("", |_| "moderated ");
+        format!("{number}{others}: {moderated}conference room{with}")
     }));
     if !elsewhere.is_empty() {
         let numbers = elsewhere.join(", ");

@@ -315,6 +315,21 @@ const ROWS: &[Row] = &[
     ),
     (
         "[[room]]",
+        "adminpin admin_pin leader_pin",
+        "use `moderator_pin`",
+    ),
+    (
+        "[[room]]",
+        "leader_wait wait_marked",
+        "use `wait_for_moderator`",
+    ),
+    (
+        "[[room]]",
+        "leader_leave end_marked",
+        "use `end_with_moderator`",
+    ),
+    (
+        "[[room]]",
         "max_members maxusers max_users limit",
         "use `people`",
     ),

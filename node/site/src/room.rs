@@ -42,20 +42,52 @@ pub(super) const ROOM: &[RoomKey] = &[
         "\"1234\"",
         "entry PIN, 1 to 12 digits. The call is disconnected after three failed attempts",
         |_, room, text| {
-            let fits = (1..=PIN_LENGTH_MAX).contains(&text.value.len());
-            if !fits || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
-                return Err(invalid_value(
-                    &text,
-                    "a valid PIN",
-                    "use 1 to 12 digits, such as \"1234\"",
-                ));
-            }
-            room.pin = Some(text.value);
+            room.pin = Some(parse_pin(text)?);
             Ok(())
         },
     )
     .since(1)
     .display_with(|room| words::optional(room.pin.as_ref())),
+    RoomKey::text(
+        "moderator_pin",
+        "\"975310\"",
+        "PIN of the [moderators](../operators/conferences.md#moderators), 1 to 12 digits",
+        |_, room, text| {
+            let place = text.place.clone();
+            let pin = parse_pin(text)?;
+            if room
+                .pin
+                .as_ref()
+                .is_some_and(|other| pin.starts_with(other) || other.starts_with(&pin))
+            {
+                return Err(value_error(
+                    "`moderator_pin` and `pin` cannot be told apart",
+                    "change one so that neither begins with the other",
+                    place,
+                ));
+            }
+            room.moderator_pin = Some(pin);
+            Ok(())
+        },
+    )
+    .since(3)
+    .display_with(|room| words::optional(room.moderator_pin.as_ref())),
+    RoomKey::flag(
+        "wait_for_moderator",
+        "true",
+        "whether participants hear music while no moderator is present",
+        |room| &mut room.wait_for_moderator,
+    )
+    .since(3)
+    .requires("moderator_pin"),
+    RoomKey::flag(
+        "end_with_moderator",
+        "true",
+        "whether the conference ends when the last moderator leaves",
+        |room| &mut room.end_with_moderator,
+    )
+    .since(3)
+    .requires("moderator_pin"),
     RoomKey::audio(
         "greeting",
         "\"hello.wav\"",
@@ -100,14 +132,29 @@ pub(super) const ROOM: &[RoomKey] = &[
     .since(1),
 ];
 
+fn parse_pin(text: Located<String>) -> Result<String, OperatorError> {
+    let fits = (1..=PIN_LENGTH_MAX).contains(&text.value.len());
+    if !fits || !text.value.bytes().all(|byte| byte.is_ascii_digit()) {
+        return Err(invalid_value(
+            &text,
+            "a valid PIN",
+            "use 1 to 12 digits, such as \"1234\"",
+        ));
+    }
+    Ok(text.value)
+}
+
 impl SiteReader<'_> {
     /// Reads `[[room]]`.
     pub(super) fn room(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = RoomSpec::default();
         fill(&[ROOM], self, &mut part, &mut spec)?;
-        if let Some(place) = part.key_location("pin").filter(|_| spec.personal) {
+        let pin = part
+            .key_location("pin")
+            .or_else(|| part.key_location("moderator_pin"));
+        if let Some(place) = pin.filter(|_| spec.personal) {
             // A caller whom the button of a phone brings there does not know it.
-            let what = "a `personal` room cannot have a `pin`";
+            let what = "a `personal` room cannot have a `pin` or `moderator_pin`";
             let next = "remove one of the two; only the room's owner can add participants";
             return Err(value_error(what, next, place));
         }
@@ -187,6 +234,8 @@ mod tests {
     fn mistakes_in_rooms_are_told_with_their_line() {
         for (rest, line, words) in [
             ("pin = \"12a4\"", 11, "is not a valid PIN"),
+            ("pin = \"12\"\nmoderator_pin = \"123\"", 12, "told apart"),
+            ("wait_for_moderator = true", 11, "requires `moderator_pin`"),
             ("people = 21", 11, "20"),
             ("language = \"fr\"", 11, "not a supported language"),
             ("greeting = \"hello.wav\"", 11, "requires `pin`"),

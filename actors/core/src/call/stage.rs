@@ -12,6 +12,7 @@ use crate::ivr::speech::{Announcement, Language};
 use crate::ivr::text::SpokenText;
 use crate::number::E164;
 use crate::pbx::follow_me::FollowMeRing;
+use crate::pbx::moderation::Moderation;
 use crate::pbx::ring_group::GroupRing;
 use crate::security::user::PinHash;
 use crate::site::RecordingOwner;
@@ -265,6 +266,9 @@ pub struct Conference {
     /// When phones began to ring last for somebody who is to be added.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub rings_since: TimeMs,
+    /// Set in a room with a moderator PIN.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub moderation: Option<Box<Moderation>>,
 }
 
 /// One of two parties types secret digits.
@@ -312,6 +316,13 @@ pub enum InCallDtmfMode {
     Number,
     /// They are to be these, the PIN of a conference room.
     Pin(String),
+    /// They are one of the PINs of a moderated room.
+    RoomPins {
+        /// That of participants; empty if they need none.
+        participant: String,
+        /// That of moderators.
+        moderator: String,
+    },
     /// They are an agent's hot desking PIN.
     AgentPin(PinHash),
 }
@@ -341,6 +352,9 @@ pub struct ConferencePin {
     /// Language of what the exchange says.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub language: Language,
+    /// Only moderators have a PIN.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_optional: bool,
 }
 
 /// The caller is about to take up another call.

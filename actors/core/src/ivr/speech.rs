@@ -141,12 +141,35 @@ pub enum Announcement {
     ConfirmCall,
     /// The introduction to the echo test.
     EchoIntro,
+    /// The PIN prompt of a room where only moderators have one.
+    ModeratorPinAsked,
+    /// The conference waits for a moderator.
+    RoomWaiting,
+    /// The room is locked.
+    RoomLocked,
+    /// The room is unlocked.
+    RoomUnlocked,
+    /// The listener is muted.
+    Muted,
+    /// The listener is unmuted.
+    Unmuted,
+    /// All but the moderators are muted.
+    AllMuted,
+    /// They may speak again.
+    AllUnmuted,
+    /// A moderator has removed the listener.
+    RemovedFromRoom,
+    /// The last moderator has left, which ends the conference.
+    RoomEnded,
 }
 
 impl Announcement {
     /// True if the caller is asked for a PIN. Only the PIN counts then, not the end of the question.
     pub fn is_pin_prompt(&self) -> bool {
-        matches!(self, Self::PinAsked | Self::PinWrong(_))
+        matches!(
+            self,
+            Self::PinAsked | Self::ModeratorPinAsked | Self::PinWrong(_)
+        )
     }
 }
 
@@ -233,6 +256,16 @@ pub fn announcement_prompts<'t>(
         Announcement::PinWrong(_) => vec!["pin-wrong", "mail-pin"],
         Announcement::PinRefused => vec!["pin-refused"],
         Announcement::RoomFull => vec!["room-full"],
+        Announcement::ModeratorPinAsked => vec!["room-moderator-pin"],
+        Announcement::RoomWaiting => vec!["room-waiting"],
+        Announcement::RoomLocked => vec!["room-locked"],
+        Announcement::RoomUnlocked => vec!["room-unlocked"],
+        Announcement::Muted => vec!["room-muted"],
+        Announcement::Unmuted => vec!["room-unmuted"],
+        Announcement::AllMuted => vec!["room-all-muted"],
+        Announcement::AllUnmuted => vec!["room-all-unmuted"],
+        Announcement::RemovedFromRoom => vec!["room-removed"],
+        Announcement::RoomEnded => vec!["room-ended"],
         Announcement::EchoIntro => vec!["echo-test"],
         Announcement::SoundMissing => vec!["sound-missing"],
         Announcement::NotCalled => vec!["not-called"],

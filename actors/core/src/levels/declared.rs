@@ -73,6 +73,11 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("ParkSpec.announce_call", 3),
     ("Parked.announcement", 3),
     ("Prompting.report", 3),
+    ("RoomSpec.moderator_pin", 3),
+    ("RoomSpec.wait_for_moderator", 3),
+    ("RoomSpec.end_with_moderator", 3),
+    ("Conference.moderation", 3),
+    ("Entering.is_optional", 3),
     ("ResponseCounts.deferred", 3),
     ("ScoreRow.contact", 3),
     ("CallRow.return_path", 3),
@@ -241,7 +246,8 @@ variants! {
         3: ConfirmCall;
         3: TargetFailed CallFailed InvalidExtension DirectorySearch DirectoryChoice DirectoryNoMatch
            DirectoryNoMore;
-        3: EchoIntro;
+        3: EchoIntro ModeratorPinAsked RoomWaiting RoomLocked RoomUnlocked Muted Unmuted
+           AllMuted AllUnmuted RemovedFromRoom RoomEnded;
     }
     crate::ivr::speech::CallFailure as CallFailure { 3: Busy Unavailable Other; }
     crate::ivr::speech::Language as Language { 1: En Zh; 2: Pack; }
@@ -403,6 +409,7 @@ variants! {
            PinTyped MenuAnswered DigitsTyped SoundKept LegMedia LegHeard SoundMissing;
         2: Amd Bot;
         3: Admitted Carrier NewPin;
+        3: ModeratorPinTyped;
     }
     crate::state::command::RecordingChange as RecordingChange { 1: Review Hold Remove; }
     crate::state::command::Rejection as Refusal {

@@ -43,6 +43,7 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
     ("call.menu", "the call entered an IVR menu or flow", "menu"),
     ("call.menu_answered", "the caller made an IVR choice", "menu keys"),
     ("call.missed", "an agent did not answer the offer", "agent callback"),
+    ("call.moderated", "a conference moderator joined, or a keypad control was used", "action leg"),
     ("call.moved", "the call failed over", "node address #epoch"),
     ("call.not_forwarded", "forwarding was rejected", "by to why"),
     ("call.offer", "the response to a sales offer was recorded", "result agent"),

@@ -7,6 +7,7 @@ pub mod dial_pattern;
 pub mod dial_plan;
 pub mod follow_me;
 pub mod forwarding;
+pub mod moderation;
 pub mod parking;
 pub mod phone;
 pub mod provisioning;

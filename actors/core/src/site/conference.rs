@@ -34,6 +34,15 @@ pub struct RoomSpec {
     /// Each extension that dials the number has a room of its own, to which its phone passes others on.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub personal: bool,
+    /// The PIN that makes a participant a moderator.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub moderator_pin: Option<String>,
+    /// Participants hear music while no moderator is present.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub wait_for_moderator: bool,
+    /// The conference ends when the last moderator leaves.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub end_with_moderator: bool,
 }
 
 /// Stands between the number of a room and the extension whose own room it is. Numbers have no blanks.

@@ -203,6 +203,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "outbound/stages/abandoned",
             "pbx/rules/pickup",
             "pbx/rules/registrations",
+            "pbx/rules/moderation",
             "pbx/rules/night_mode",
             "pbx/stages/conference_pin",
             "pbx/stages/echo_test",

@@ -80,6 +80,7 @@ mod look_up;
 mod mailbox;
 mod menu;
 mod merge;
+mod moderator;
 mod night_mode;
 mod outage;
 mod outcomes;

@@ -243,6 +243,7 @@ impl State {
                     self.leg_held(id, leg, (seen_at, held), (codec, checkpoint));
                 }
                 Observation::Confirmed { leg } => {
+                    self.room_prompt_finished(id, leg);
                     if let Some(stage) = self.stage_of(id, leg) {
                         stage.handler().on_playback_finished(self, id);
                     }
@@ -280,6 +281,7 @@ impl State {
                     self.handle_refer(id, (leg, request), to, asks);
                 }
                 Observation::Dialled { leg, digits } => self.handle_in_call_digits(id, leg, digits),
+                Observation::ModeratorPinTyped { leg } => self.moderator_pin_entered(id, leg),
                 Observation::PinTyped { leg, is_right } => self.room_pin_entered(id, leg, is_right),
                 Observation::MenuAnswered {
                     leg,

@@ -8,6 +8,7 @@ pub(crate) mod external_legs;
 pub(crate) mod follow_me;
 pub mod forward;
 pub(crate) mod forwarding_settings;
+pub(crate) mod moderation;
 pub(crate) mod night_mode;
 pub(crate) mod no_answer;
 pub(crate) mod parking;

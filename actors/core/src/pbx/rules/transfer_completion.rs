@@ -61,6 +61,10 @@ impl State {
     /// True when the far end of a leg may pass on the party it talks with: an extension or agent
     /// of the house. Others are refused without an entry in the log.
     pub fn can_transfer(&self, call: &CallRow, leg: LegId) -> bool {
+        // A transfer would dissolve the room, and its restrictions with it.
+        if call.moderation().is_some() {
+            return false;
+        }
         let mut talking = call.connected_legs();
         let talks = talking.all(|one| one.answered_at.is_some()) && call.peers(leg).count() == 1;
         let is_ours = call.leg(leg).is_some_and(|leg| match &leg.role {

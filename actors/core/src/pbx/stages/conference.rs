@@ -44,6 +44,14 @@ impl StageHandler for Conference {
         if leg.held || !self.parties.contains(&leg.id) {
             return Audio::Silence;
         }
+        if let Some(room) = &self.moderation {
+            if let Some(prompt) = room.seats.get(&leg.id).and_then(|seat| seat.prompt) {
+                return Audio::Say(room.language, prompt);
+            }
+            if room.is_waiting {
+                return call.hold_music.map_or(Audio::Silence, Audio::Music);
+            }
+        }
         let seen = observed.legs.get(&leg.id);
         if seen.is_some_and(|seen| seen.noticed < self.notices) {
             let tone = if self.last_has_gone {
@@ -53,7 +61,12 @@ impl StageHandler for Conference {
             };
             return Audio::Notice(tone, self.notices);
         }
-        let others = self.others(call, leg.id);
+        let mut others = self.others(call, leg.id);
+        // A bridge cannot be muted in one direction.
+        if let Some(room) = self.moderation.as_ref().filter(|_| !others.is_empty()) {
+            others.retain(|other| room.is_audible(*other));
+            return Audio::Mix(others);
+        }
         match others.first() {
             None => call.hold_music.map_or(Audio::Silence, Audio::Music),
             // Two are connected as in any call, which costs less.
@@ -104,6 +117,7 @@ impl StageHandler for Conference {
 
     /// Phones have rung long enough for a party that was to be added.
     fn on_deadline(&self, state: &mut State, call: CallId) {
+        state.seats_due(call);
         let now = state.meta.now;
         let Some(row) = state.calls.get_mut(&call) else {
             return;
@@ -191,6 +205,11 @@ impl CallRow {
         if let Stage::Conference(conference) = &mut self.stage {
             let own = conference.parties.iter_mut().filter(|one| **one == old);
             own.for_each(|one| *one = new);
+        }
+        if let Some(room) = self.moderation_mut()
+            && let Some(seat) = room.seats.remove(&old)
+        {
+            room.seats.insert(new, seat);
         }
     }
 

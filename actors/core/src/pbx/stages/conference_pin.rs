@@ -7,7 +7,7 @@
 //! committed, only whether they were right; a call is over when the last party has left the room.
 
 use crate::call::reconcile::{Audio, CallObserved};
-use crate::call::stage::{Conference, ConferencePin, Stage};
+use crate::call::stage::{Conference, ConferencePin, InCallDtmfMode, Stage};
 use crate::call::stages::{StageHandler, unanswered_ending};
 use crate::call::{
     CallRow, Cause, ConfirmationTone, DesiredLegState, Disposition, LegRole, LegRow,
@@ -38,6 +38,7 @@ impl StageHandler for ConferencePin {
             Some(greeting) if !observed.greeted => Audio::Prompt(greeting),
             // The greeting has asked for the PIN, which can be typed now.
             Some(_) => Audio::Tone(ConfirmationTone::Done),
+            None if self.is_optional => Audio::Say(self.language, Announcement::ModeratorPinAsked),
             None => Audio::Say(self.language, Announcement::PinAsked),
         }
     }
@@ -55,7 +56,20 @@ impl StageHandler for ConferencePin {
     }
 
     fn on_deadline(&self, state: &mut State, call: CallId) {
-        if self.until <= state.meta.now {
+        if self.until > state.meta.now {
+            return;
+        }
+        let row = state.calls.get(&call);
+        let mode = row.and_then(|row| {
+            state.pin_for(
+                row,
+                row.caller().filter(|leg| leg.answered_at.is_some())?.id,
+            )
+        });
+        if matches!(mode, Some(InCallDtmfMode::RoomPins { participant, .. }) if participant.is_empty())
+        {
+            state.enter_room(call, false);
+        } else {
             state.announce_and_hang_up(
                 call,
                 (self.language, Announcement::PinRefused),
@@ -100,14 +114,21 @@ impl State {
     }
 
     /// The PIN that the far end of a leg has to type now.
-    pub(crate) fn pin_for(&self, call: &CallRow, leg: LegId) -> Option<&str> {
+    pub(crate) fn pin_for(&self, call: &CallRow, leg: LegId) -> Option<InCallDtmfMode> {
         let Stage::ConferencePin(entering) = &call.stage else {
             return None;
         };
         let is_there = call.caller().is_some_and(|first| first.id == leg);
         let may_type = is_there && entering.wrong < limits::PINS_TRIED;
         let room = self.room_spec(&call.tenant, &entering.room);
-        room.filter(|_| may_type)?.pin.as_deref()
+        let room = room.filter(|_| may_type)?;
+        match room.moderator_pin.clone() {
+            Some(moderator) => Some(InCallDtmfMode::RoomPins {
+                participant: room.pin.clone().unwrap_or_default(),
+                moderator,
+            }),
+            None => room.pin.clone().map(InCallDtmfMode::Pin),
+        }
     }
 
     /// The number of the own conference room in which the far end of a leg is, or at its door. `None` for
@@ -144,8 +165,11 @@ impl State {
         if spec.personal && inside.is_none_or(|inside| inside.connected_legs().next().is_none()) {
             return Some(Cause::EMPTY_ROOM);
         }
-        let is_full = inside.is_some_and(|inside| self.is_full_for(call, inside, spec.people));
-        is_full.then_some(Cause::BUSY)
+        let is_closed = inside.is_some_and(|inside| {
+            is_locked(inside)
+                || self.is_full_for(call, inside, participant_seats(inside, spec.people))
+        });
+        is_closed.then_some(Cause::BUSY)
     }
 
     /// True if a room for `most` people has no place for the first party of a call. One extension gets only a few
@@ -180,6 +204,7 @@ impl State {
             return Some((Disposition::Failed, Cause::UNKNOWN_NUMBER));
         };
         let (greeting, language) = (spec.greeting, spec.language);
+        let is_optional = spec.pin.is_none() && spec.moderator_pin.is_some();
         let room = spec.name_for(number, by);
         let call = self.calls.get_mut(&id)?;
         call.greeting = greeting;
@@ -187,6 +212,7 @@ impl State {
             room,
             wrong: 0,
             is_told: false,
+            is_optional,
             until,
             language,
         });
@@ -208,7 +234,7 @@ impl State {
             first.is_some_and(|first| self.pin_for(call, first).is_some())
         });
         if !asks {
-            self.enter_room(id);
+            self.enter_room(id, false);
         }
     }
 
@@ -223,7 +249,7 @@ impl State {
             return;
         }
         if is_right {
-            return self.enter_room(id);
+            return self.enter_room(id, false);
         }
         self.event("call.pin_refused", id, []);
         let call = self.calls.get_mut(&id);
@@ -241,6 +267,13 @@ impl State {
         }
     }
 
+    pub(crate) fn moderator_pin_entered(&mut self, id: CallId, leg: LegId) {
+        let mode = self.calls.get(&id).and_then(|call| self.pin_for(call, leg));
+        if matches!(mode, Some(InCallDtmfMode::RoomPins { .. })) {
+            self.enter_room(id, true);
+        }
+    }
+
     /// The call in which others are in this room.
     fn call_in_room(&self, tenant: &TenantId, room: &str) -> Option<&CallRow> {
         let is_there = |call: &&CallRow| call.tenant == *tenant && call.room() == Some(room);
@@ -248,7 +281,7 @@ impl State {
     }
 
     /// The first party of a call gets into its room.
-    fn enter_room(&mut self, id: CallId) {
+    fn enter_room(&mut self, id: CallId, is_moderator: bool) {
         let Some(call) = self.calls.get(&id) else {
             return;
         };
@@ -259,13 +292,33 @@ impl State {
         let language = entering.language;
         let most = self.room_spec(&tenant, &room).map_or(0, |room| room.people);
         let inside = self.call_in_room(&tenant, &room);
-        let inside = inside.map(|other| (other.id, self.is_full_for(call, other, most)));
+        if !is_moderator && inside.is_some_and(is_locked) {
+            return self.announce_and_hang_up(
+                id,
+                (language, Announcement::RoomLocked),
+                TURNED_AWAY,
+            );
+        }
+        let inside = inside.map(|other| {
+            let most = if is_moderator {
+                most
+            } else {
+                participant_seats(other, most)
+            };
+            (other.id, self.is_full_for(call, other, most))
+        });
         match inside {
-            None => self.open_room(id, leg, room),
+            None => {
+                self.open_room(id, leg, room);
+                self.take_seat(id, leg, is_moderator);
+            }
             Some((_, true)) => {
                 self.announce_and_hang_up(id, (language, Announcement::RoomFull), FULL)
             }
-            Some((other, _)) if self.may_enter_rooms(id) => self.join_room((id, leg), other),
+            Some((other, _)) if self.may_enter_rooms(id) => {
+                self.join_room((id, leg), other);
+                self.take_seat(other, leg, is_moderator);
+            }
             Some(_) => self.reject_with_tone(id),
         }
     }
@@ -337,6 +390,7 @@ impl State {
 
     /// A party has left a conference room. The last one that stays hears music.
     pub(crate) fn party_left_room(&mut self, id: CallId, leg: &LegRow) {
+        self.vacate_seat(id, leg.id);
         let now = self.meta.now;
         let has_tones = self.has_tones(id);
         let Some(call) = self.calls.get_mut(&id) else {
@@ -392,4 +446,14 @@ impl State {
         ];
         self.event(kind, id, fields);
     }
+}
+
+fn is_locked(inside: &CallRow) -> bool {
+    inside.moderation().is_some_and(|room| room.is_locked)
+}
+
+/// A room that waits for a moderator keeps a seat free for one.
+fn participant_seats(inside: &CallRow, seats: usize) -> usize {
+    let is_waiting = inside.moderation().is_some_and(|room| room.is_waiting);
+    seats.saturating_sub(usize::from(is_waiting))
 }

@@ -145,8 +145,8 @@ impl State {
         if let Some(pin) = self.hot_desk_pin(call, leg) {
             return Some(InCallDtmfMode::AgentPin(pin.clone()));
         }
-        if let Some(pin) = self.pin_for(call, leg) {
-            return Some(InCallDtmfMode::Pin(pin.to_owned()));
+        if let Some(mode) = self.pin_for(call, leg) {
+            return Some(mode);
         }
         let codes = &self.site(&call.tenant)?.codes;
         let asks = call.consulting_leg() == Some(leg);
@@ -160,6 +160,11 @@ impl State {
             .into_iter()
             .filter(|(code, may)| *may && !code.is_empty());
         let own = own.map(|(code, _)| code.clone());
+        let controls = call
+            .moderation()
+            .into_iter()
+            .flat_map(|room| room.controls(leg));
+        let own = own.chain(controls.map(|code| (*code).to_owned()));
         let own: Vec<String> = own.chain(self.secure_dtmf_codes(call, leg)).collect();
         (!own.is_empty()).then_some(InCallDtmfMode::Codes(own))
     }
@@ -168,6 +173,9 @@ impl State {
     /// back a party that was passed on, the one that joins the three, the one that records, one that asks for secret
     /// digits, or the number of the party to be asked.
     pub(crate) fn handle_in_call_digits(&mut self, id: CallId, leg: LegId, digits: String) {
+        if self.run_room_control(id, leg, &digits).is_some() {
+            return;
+        }
         let Some(call) = self.calls.get(&id) else {
             return;
         };

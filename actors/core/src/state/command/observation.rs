@@ -219,6 +219,11 @@ pub enum Observation {
         /// The PIN.
         hash: crate::security::user::PinHash,
     },
+    /// The far end has entered a conference room's moderator PIN.
+    ModeratorPinTyped {
+        /// The leg.
+        leg: LegId,
+    },
 }
 
 impl Observation {
@@ -248,6 +253,7 @@ impl Observation {
             | Self::Referred { leg, .. }
             | Self::Dialled { leg, .. }
             | Self::PinTyped { leg, .. }
+            | Self::ModeratorPinTyped { leg }
             | Self::MenuAnswered { leg, .. }
             | Self::Bot { leg, .. }
             | Self::DigitsTyped { leg, .. }
@@ -274,6 +280,7 @@ impl Observation {
             | Self::Dialled { .. }
             | Self::NewPin { .. }
             | Self::PinTyped { .. }
+            | Self::ModeratorPinTyped { .. }
             | Self::Admitted { .. }
             | Self::LegHeard { .. } => true,
             // The bot may have closed the old connection because the new owner connected.
