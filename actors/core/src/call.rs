@@ -49,6 +49,7 @@ use crate::outbound::task::CallTask;
 use crate::pbx::ring_group::GroupRing;
 use crate::pbx::transfer::{ReceivingAgent, Transfer};
 use crate::recording::Recording;
+use crate::site::RecordRule;
 use crate::srtp::MediaKind;
 use crate::statistics::counted::CountedFact;
 use crate::targets::canary::CanaryMark;
@@ -338,6 +339,9 @@ pub struct LegRow {
     /// Set for an outside number that rings for Follow Me, a ring group or an agent.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub external: Option<Box<external::ExternalLeg>>,
+    /// The recording policy of the route or ring group that led to it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub record: Option<RecordRule>,
 }
 
 /// Further state of an emergency call.
@@ -385,6 +389,7 @@ impl LegRow {
             media: MediaKind::default(),
             is_secure: false,
             external: None,
+            record: None,
         }
     }
 

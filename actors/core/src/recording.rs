@@ -9,7 +9,7 @@ pub mod archive;
 pub mod rules;
 pub mod stages;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -62,12 +62,31 @@ pub struct Recording {
     /// The queues whose talks are heard in it.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub queues: BTreeSet<QueueName>,
-    /// The rule that a party brought from another call, in an attended transfer.
+    /// The rule of an earlier route or ring group, or one that a party brought from another call.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub inherited: Option<RecordRule>,
+    /// Set in a conference room that may be recorded.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub room: Option<Box<RoomRecording>>,
+}
+
+/// The recording of a conference room, which is separate from what its first participant's call had before.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RoomRecording {
+    /// The room.
+    pub name: String,
+    /// That earlier recording.
+    pub earlier: Option<RecordingId>,
+    /// Since when each participant has been able to hear the notice.
+    pub notified: BTreeMap<LegId, TimeMs>,
 }
 
 impl Recording {
+    /// The call's first recording, which its CDR names.
+    pub(crate) fn first_id(&self) -> Option<RecordingId> {
+        self.room.as_ref().and_then(|room| room.earlier).or(self.id)
+    }
+
     /// The recording, while it runs.
     pub fn running(&self) -> Option<RecordingId> {
         let stops = self.is_paused || self.is_barred || self.is_refused || self.is_over;
@@ -295,16 +314,17 @@ impl RecordingRow {
 
 impl CallRow {
     /// True for a call that is never recorded, whatever the site says: one to an emergency service, and
-    /// one in a conference room.
+    /// one in a conference room without a policy.
     pub(crate) fn is_private(&self) -> bool {
-        self.emergency.is_some() || self.room().is_some()
+        self.emergency.is_some() || self.room().is_some() && self.recording.room.is_none()
     }
 
     /// True while two at least talk with each other, so that there is something to record. Nobody talks
     /// while one of two holds the other.
     pub(crate) fn is_recordable(&self) -> bool {
         let is_up = |leg: &&LegRow| leg.is_live() && leg.answered_at.is_some();
-        let talks = self.connected_legs().filter(is_up).count() > 1;
+        let talks = self.connected_legs().filter(is_up).count() > 1
+            && self.moderation().is_none_or(|room| !room.is_waiting);
         talks && self.whisper_leg().is_none() && !self.is_held() && !self.is_private()
     }
 
@@ -344,6 +364,9 @@ impl CallRow {
     /// Since when the far end of a leg has been able to hear the announcement, at the latest.
     pub fn notice_audible_since(&self, leg: LegId) -> Option<TimeMs> {
         let notice = self.recording.notice?;
+        if let Some(room) = &self.recording.room {
+            return room.notified.get(&leg).copied();
+        }
         let answered_at = self.leg(leg)?.answered_at?;
         // It may have come from another call. The time of a transfer is noted as earlier by up to this.
         let passed_on = self.transfers.last();
@@ -353,7 +376,7 @@ impl CallRow {
     }
 
     /// True for a party from outside.
-    fn is_from_outside(&self, leg: &LegRow) -> bool {
+    pub(crate) fn is_from_outside(&self, leg: &LegRow) -> bool {
         match leg.role {
             LegRole::Trunk(..) => true,
             LegRole::Caller => self.from.extension.is_none(),
@@ -400,9 +423,11 @@ impl CallRow {
         }
         let is_heard = |leg: &&LegRow| !leg.held && self.knows_of_recording(leg, observed);
         let heard = talk.into_iter().filter(is_heard).map(|leg| leg.id);
+        let has_listener = heard.clone().count() > 1;
+        let heard = heard.filter(|leg| self.moderation().is_none_or(|room| room.is_audible(*leg)));
         let (customers, others): (BTreeSet<LegId>, BTreeSet<LegId>) =
             heard.partition(|leg| customers.contains(leg));
-        (customers.len() + others.len() > 1).then_some(RecordedLegs {
+        (has_listener && customers.len() + others.len() > 0).then_some(RecordedLegs {
             recording,
             epoch: self.epoch,
             began_at: self.recording.began_at,

@@ -218,6 +218,9 @@ pub struct ExtensionSpec {
     /// The client company for which it calls outside.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
+    /// Its recording policy.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub record: Option<RecordRule>,
 }
 
 /// The destination of a number.

@@ -207,6 +207,7 @@ super::paging::INTERCOM,
         },
     ).since(1)
     .display_with(|extension| words::optional(extension.pickup.as_ref())),
+    recording::EXTENSION,
     secure::EXTENSION,
 ];
 

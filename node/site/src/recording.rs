@@ -1,10 +1,10 @@
 //! Keys of a site file for recordings of calls.
 
 use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::site::{QueueSpec, Site};
+use strowger_core::site::{ExtensionSpec, QueueSpec, RingGroupSpec, RoomSpec, RouteSpec, Site};
 use strowger_platform::fault::OperatorError;
 
-use super::keys::{AgentKey, GlobalKey, NumberKey, QueueKey};
+use super::keys::{AgentKey, GlobalKey, NumberKey, QueueKey, SiteKey};
 use super::read::{Part, value_error};
 use super::treatment::parse_dtmf;
 use super::words;
@@ -36,6 +36,38 @@ pub(super) const AGENT: AgentKey = AgentKey::enumeration(
     |agent| &mut agent.record,
 )
 .since(1);
+
+pub(super) const EXTENSION: SiteKey<ExtensionSpec> = SiteKey::<ExtensionSpec>::enumeration(
+    "record",
+    EXAMPLE,
+    "recording policy for the extension's calls, including those that it forwards",
+    |spec| &mut spec.record,
+)
+.since(3);
+
+pub(super) const RING_GROUP: SiteKey<RingGroupSpec> = SiteKey::<RingGroupSpec>::enumeration(
+    "record",
+    EXAMPLE,
+    "recording policy for calls that the group answers",
+    |spec| &mut spec.record,
+)
+.since(3);
+
+pub(super) const ROUTE: SiteKey<RouteSpec> = SiteKey::<RouteSpec>::enumeration(
+    "record",
+    EXAMPLE,
+    "recording policy for calls over the route",
+    |spec| &mut spec.record,
+)
+.since(3);
+
+pub(super) const ROOM: SiteKey<RoomSpec> = SiteKey::<RoomSpec>::enumeration(
+    "record",
+    EXAMPLE,
+    "recording policy; without it, the room is never recorded",
+    |spec| &mut spec.record,
+)
+.since(3);
 
 pub(super) const DAYS: GlobalKey = GlobalKey::number(
     "recordings_days",

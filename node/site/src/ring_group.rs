@@ -77,6 +77,7 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
     )
     .since(1)
     .display_with(|group| words::optional(group.otherwise.as_ref())),
+    super::recording::RING_GROUP,
 ];
 
 impl SiteReader<'_> {

@@ -130,6 +130,7 @@ pub(super) const ROOM: &[RoomKey] = &[
         |room| &mut room.personal,
     )
     .since(1),
+    super::recording::ROOM,
 ];
 
 fn parse_pin(text: Located<String>) -> Result<String, OperatorError> {

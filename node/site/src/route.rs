@@ -79,6 +79,7 @@ pub(super) const ROUTE: &[RouteKey] = &[
     ).since(1)
     .alternative_to("trunk")
     .display_with(|route| words::list(route.trunks.iter().map(words::choice))),
+    super::recording::ROUTE,
 ];
 
 impl SiteReader<'_> {

@@ -279,7 +279,7 @@ impl CdrRow {
             not_forwarded: call.not_forwarded.clone(),
             legs: legs.collect(),
             joined: call.joined,
-            recording: call.recording.id,
+            recording: call.recording.first_id(),
             recording_refused: call.recording.is_refused,
             menus: menus.collect(),
             survey: call.survey.clone(),

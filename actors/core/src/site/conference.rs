@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
-use super::Site;
+use super::{RecordRule, Site};
 use crate::ids::{BlobId, Extension};
 use crate::ivr::speech::Language;
 use crate::limits;
@@ -43,6 +43,9 @@ pub struct RoomSpec {
     /// The conference ends when the last moderator leaves.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub end_with_moderator: bool,
+    /// Its recording policy.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub record: Option<RecordRule>,
 }
 
 /// Stands between the number of a room and the extension whose own room it is. Numbers have no blanks.

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 use strowger_types::named_enum;
 
-use super::Target;
+use super::{RecordRule, Target};
 use crate::ids::{Extension, GroupName};
 use crate::limits;
 
@@ -34,6 +34,9 @@ pub struct RingGroupSpec {
     pub ring_ms: u64,
     /// Where the call goes if nobody answers; `None` = it ends.
     pub otherwise: Option<Target>,
+    /// Its recording policy.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub record: Option<RecordRule>,
     /// Members on outside numbers, each with its position among all members, in ascending order.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outside: Vec<(usize, String)>,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Site, WeightedEntry};
+use super::{RecordRule, Site, WeightedEntry};
 use crate::ids::{Extension, TrunkName};
 use crate::number::E164;
 use crate::pbx::dial_pattern::DialPattern;
@@ -33,6 +33,9 @@ pub struct RouteSpec {
     /// The only extensions that use it; empty = unrestricted.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub extensions: BTreeSet<Extension>,
+    /// Its recording policy.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub record: Option<RecordRule>,
 }
 
 impl RouteSpec {

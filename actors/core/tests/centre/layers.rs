@@ -214,6 +214,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "pbx/stages/pickup",
             "recording/rules/control",
             "recording/rules/policy",
+            "recording/rules/room",
             "recording/stages/replaying",
             "training/rules/results",
             "training/stages/script",

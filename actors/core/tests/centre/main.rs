@@ -98,6 +98,7 @@ mod queue;
 mod queue_pickup;
 mod random;
 mod recording;
+mod recording_pbx;
 mod recording_policy;
 mod records;
 mod redial;

@@ -65,6 +65,7 @@ impl State {
         for call in &seekers {
             self.update_segments(*call);
             self.update_recording(*call);
+            self.track_room_notices(*call);
             self.update_monitors(*call);
         }
         seekers.extend(self.callbacks.take_pending());

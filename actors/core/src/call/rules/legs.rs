@@ -11,6 +11,7 @@ use crate::limits;
 use crate::pbx::rules::forward::is_ringing_leg;
 use crate::recording::Recording;
 use crate::security::ban::source_of;
+use crate::site::RecordRule;
 use crate::state::State;
 use crate::state::command::CallArrived;
 use crate::time::TimeMs;
@@ -93,6 +94,15 @@ impl CallRow {
 }
 
 impl State {
+    /// Notes the recording policy of the route or ring group that led to a leg.
+    pub(crate) fn add_leg_record_rule(&mut self, id: CallId, leg: LegId, rule: Option<RecordRule>) {
+        if rule.is_some()
+            && let Some(leg) = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg))
+        {
+            leg.record = leg.record.max(rule);
+        }
+    }
+
     pub(crate) fn new_call(&mut self, mut arrived: CallArrived) -> CallRow {
         let now = self.meta.now;
         let id = CallId(self.mint_id());

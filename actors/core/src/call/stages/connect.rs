@@ -15,6 +15,8 @@ impl State {
             return;
         };
         call.stage = Stage::bridged(far);
+        let rule = call.leg(far).and_then(|leg| leg.record);
+        call.recording.inherited = call.recording.inherited.max(rule);
         call.answered_at.get_or_insert(now);
         let near = call.caller().map(|leg| leg.id);
         for leg in &mut call.legs {
@@ -38,6 +40,13 @@ impl State {
     /// one; otherwise the party that was passed on does.
     pub(crate) fn connect_answered_leg(&mut self, id: CallId, leg: LegId) {
         let now = self.meta.now;
+        let rule = self.calls.get(&id).and_then(|call| {
+            self.site(&call.tenant)?
+                .ring_groups
+                .get(&call.ring_group()?.name)?
+                .record
+        });
+        self.add_leg_record_rule(id, leg, rule);
         let asks = self.calls.get(&id).and_then(CallRow::consulting_leg);
         let Some(asks) = asks else {
             return self.bridge(id, leg);

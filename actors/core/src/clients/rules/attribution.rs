@@ -35,6 +35,15 @@ impl State {
         ended_at: Option<TimeMs>,
     ) -> Option<RecordingRow> {
         let mut row = RecordingRow::for_call(call, ended_at)?;
+        // The first participant's queue, agent and client must not gain access to a whole conference.
+        if let Some(room) = &call.recording.room {
+            return Some(RecordingRow {
+                from: row.from,
+                to: room.name.clone(),
+                ended_at,
+                ..RecordingRow::empty(row.id, row.call, row.tenant, row.began_at)
+            });
+        }
         if self.has_level(3) {
             row.agents.extend(call.attribution().agents().cloned());
             row.client = self.client_in_queue(call, None);

@@ -62,7 +62,7 @@ impl State {
     /// of the house. Others are refused without an entry in the log.
     pub fn can_transfer(&self, call: &CallRow, leg: LegId) -> bool {
         // A transfer would dissolve the room, and its restrictions with it.
-        if call.moderation().is_some() {
+        if call.moderation().is_some() || call.recording.room.is_some() {
             return false;
         }
         let mut talking = call.connected_legs();

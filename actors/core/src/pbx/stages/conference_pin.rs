@@ -323,10 +323,9 @@ impl State {
         }
     }
 
-    /// Nobody is in the room yet: its call is the one of the first party that comes. From now on nothing
-    /// of that call is recorded.
+    /// Nobody is in the room yet: its call is the one of the first party that comes.
     fn open_room(&mut self, id: CallId, leg: LegId, room: String) {
-        self.disable_recording(id);
+        self.prepare_room_recording(id, &room);
         if let Some(call) = self.calls.get_mut(&id) {
             call.stage = Stage::Conference(Conference {
                 parties: vec![leg],
@@ -354,6 +353,7 @@ impl State {
         if self.move_leg((id, leg), other, role).is_none() {
             return;
         }
+        self.carry_opt_out(id, other);
         let has_tones = self.has_tones(other);
         if let Some(call) = self.calls.get_mut(&other) {
             call.answered_at.get_or_insert(now);

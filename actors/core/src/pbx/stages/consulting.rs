@@ -165,6 +165,7 @@ impl State {
             .into_iter()
             .flat_map(|room| room.controls(leg));
         let own = own.chain(controls.map(|code| (*code).to_owned()));
+        let own = own.chain(self.room_opt_out_digit(call, leg));
         let own: Vec<String> = own.chain(self.secure_dtmf_codes(call, leg)).collect();
         (!own.is_empty()).then_some(InCallDtmfMode::Codes(own))
     }
@@ -197,6 +198,8 @@ impl State {
             self.cancel_consult(id);
         } else if is_code {
             self.await_number(id, leg);
+        } else if self.room_opt_out_digit(call, leg).as_ref() == Some(&digits) {
+            self.opt_out_of_recording(id);
         } else if records {
             self.toggle_recording(id, leg);
         } else {

@@ -3,7 +3,7 @@
 //!
 //! Invariants: a call has one recording, also after a takeover or a transfer; no call is recorded for
 //! which the site says "never", or one of whose parties has refused, in this call or in one from which it
-//! came; an emergency call and a conference room are never recorded.
+//! came; an emergency call is never recorded. A conference room has its own recording (`room`).
 
 use crate::call::{CallRow, LegRole};
 use crate::ids::{CallId, LegId, QueueName, RecordingId, TenantId};
@@ -196,13 +196,17 @@ impl State {
         self.event(kind, id, []);
     }
 
-    /// True if the phone of a leg can begin and pause the recording with a code: one of the house that
-    /// talks in a call that may be recorded.
+    /// True if the phone of a leg can begin and pause the recording with a code: an internal party, or in a
+    /// moderated room a moderator, of a call that may be recorded.
     pub fn can_toggle_recording(&self, call: &CallRow, leg: LegId) -> bool {
         let leg = call.connected_legs().find(|one| one.id == leg);
         let is_ours = leg.is_some_and(|leg| {
             matches!(leg.role, LegRole::Agent(_)) || self.party_at(call, leg).extension.is_some()
         });
+        let is_ours = match call.moderation().zip(leg) {
+            Some((room, leg)) => room.is_moderator(leg.id),
+            None => is_ours,
+        };
         let is_open = is_ours && call.is_open_to_recording() && call.is_recordable();
         let rule = if is_open {
             self.recording_policy(call)
@@ -231,7 +235,7 @@ impl State {
             .and_then(|site| site.recordings.refuse_key);
         let notice = call.recording.notice.filter(|_| refuses == Some(key));
         let is_outside = call.from.extension.is_none() && call.is_open_to_recording();
-        let may = is_outside && !call.is_collecting_digits();
+        let may = is_outside && call.room().is_none() && !call.is_collecting_digits();
         let Some(notice) = notice.filter(|_| may) else {
             return false;
         };
@@ -244,7 +248,12 @@ impl State {
     pub(crate) fn handle_recording_opt_out(&mut self, id: CallId, key: DtmfDigit) -> bool {
         let call = self.calls.get(&id);
         let refuses = call.is_some_and(|call| self.is_recording_opt_out_digit(call, key));
-        let Some(call) = self.calls.get_mut(&id).filter(|_| refuses) else {
+        refuses && self.opt_out_of_recording(id)
+    }
+
+    /// Deletes a call's recording, and prevents another.
+    pub(crate) fn opt_out_of_recording(&mut self, id: CallId) -> bool {
+        let Some(call) = self.calls.get_mut(&id) else {
             return false;
         };
         call.recording.is_refused = true;

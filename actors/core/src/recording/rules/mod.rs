@@ -3,3 +3,4 @@
 pub(crate) mod control;
 pub(crate) mod policy;
 pub(crate) mod replicas;
+pub(crate) mod room;

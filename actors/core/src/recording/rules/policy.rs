@@ -1,9 +1,10 @@
-//! The recording policy: one function of a call's parties, queue, numbers, campaign and client.
+//! The recording policy: one function of a call's parties, queue, numbers, ring group, route, room, campaign
+//! and client.
 //!
 //! It is evaluated whenever the call's row changes, so no way of starting or moving a call needs a rule
 //! of its own.
 
-use crate::call::{CallRow, Cause, LegRow};
+use crate::call::{CallRow, Cause, ForwardInfo, LegRow};
 use crate::ids::CallId;
 use crate::pbx::transfer::TransferProgress;
 use crate::site::{RecordRule, Site};
@@ -20,7 +21,13 @@ impl State {
             .connected_legs()
             .filter_map(|leg| self.agent_of_leg(call, leg));
         let agents = agents.filter_map(|agent| site.agents.get(&agent)?.record);
-        let rule = agents.chain(self.rule_without_agents(call)).max()?;
+        let legs = call
+            .connected_legs()
+            .filter_map(|leg| self.leg_rule(site, call, leg));
+        let rule = agents
+            .chain(legs)
+            .chain(self.rule_without_agents(call))
+            .max()?;
         // Checked last, because it scans all agents of the site.
         let is_barred = || {
             call.connected_legs()
@@ -49,8 +56,31 @@ impl State {
         }
     }
 
+    /// True if the call's first party has opted out, or has come by a way that is never recorded.
+    pub(crate) fn forbids_recording(&self, call: &CallRow) -> bool {
+        call.recording.is_refused || self.rule_without_agents(call) == Some(RecordRule::Never)
+    }
+
+    /// The strictest rule of a leg's extension, of those that forwarded the call to it, and of its route or ring group.
+    fn leg_rule(&self, site: &Site, call: &CallRow, leg: &LegRow) -> Option<RecordRule> {
+        let forwarders = leg.forwarded.iter().flat_map(ForwardInfo::forwarders);
+        let extensions = forwarders
+            .map(|one| one.by)
+            .chain(self.party_at(call, leg).extension);
+        extensions
+            .filter_map(|extension| site.extensions.get(&extension)?.record)
+            .chain(leg.record)
+            .max()
+    }
+
     fn rule_without_agents(&self, call: &CallRow) -> Option<RecordRule> {
         let site = self.site(&call.tenant)?;
+        if let Some(room) = &call.recording.room {
+            return site
+                .room(&room.name)
+                .and_then(|spec| spec.record)
+                .or(Some(RecordRule::Never));
+        }
         let queues = call.attribution().inbound_queues();
         let mut queues = queues.map(|queue| site.queues.get(queue)?.record);
         let numbers = number_rule(site, call);

@@ -403,6 +403,7 @@ impl State {
             {
                 dial.mark(row);
             }
+            self.add_leg_record_rule(id, leg, rule.record);
             self.seize_channel(&site, &trunk, leg);
             self.record_trunk_dial(id, &trunk, leg);
             self.track_outbound_call(id);
