@@ -109,6 +109,7 @@ pub fn site(plan: &Plan, version: u64, level: u32) -> Site {
     }
     if level >= 3 {
         crate::voicemail::extend(&mut site);
+        add_office_features(&mut site);
     }
     if level >= 3 {
         crate::attendant::extend(&mut site);
@@ -128,6 +129,20 @@ pub fn site(plan: &Plan, version: u64, level: u32) -> Site {
         );
     }
     site
+}
+
+/// Night mode and a pattern route, both for the first extension only.
+fn add_office_features(site: &mut Site) {
+    let extensions = BTreeSet::from([Extension::from("1001")]);
+    let night = &mut site.hours.entry("reception".into()).or_default().night;
+    (night.code, night.extensions) = ("*280".into(), extensions.clone());
+    let route = RouteSpec {
+        pattern: strowger_core::pbx::dial_pattern::DialPattern::parse("7XX").ok(),
+        prepend: "5".into(),
+        extensions,
+        ..site.routes[0].clone()
+    };
+    site.routes.insert(0, route);
 }
 
 /// The site without anything about customers.

@@ -156,9 +156,10 @@ enum Step {
 }
 
 const CALLERS: [&str; 6] = ["anonymous", "1001", "1002", "1005", "1006", "1007"];
-const DIALLED: [&str; 20] = [
+const DIALLED: [&str; 25] = [
     "4008", "4008", "5000", "4009", "7000", "1001", "1003", "1005", "1006", "*11", "*12", "9",
-    "*8", "*81003", "701", "5001", "5002", "*97", "*161", "*162",
+    "*8", "*81003", "701", "5001", "5002", "*97", "*161", "*162", "700", "7001", "7001", "*43",
+    "*280",
 ];
 const AGENTS: [&str; 5] = ["amy", "bob", "cat", "dan", "eve"];
 const NAMES: [&str; 2] = ["desk", "mobile"];
@@ -180,13 +181,13 @@ fn step() -> impl Strategy<Value = Step> {
         Just(603)
     ];
     prop_oneof![
-        8 => (1..=6u8, 0..6u8, 0..20u8).prop_map(|(at, from, to)| Step::Call { at, from, to }),
+        8 => (1..=6u8, 0..6u8, 0..25u8).prop_map(|(at, from, to)| Step::Call { at, from, to }),
         5 => (any::<u8>(), any::<u8>()).prop_map(|(call, leg)| Step::Answer { call, leg }),
         5 => (any::<u8>(), any::<u8>(), status)
             .prop_map(|(call, leg, status)| Step::End { call, leg, status }),
         1 => (any::<u8>(), any::<u8>(), any::<bool>())
             .prop_map(|(call, leg, held)| Step::Hold { call, leg, held }),
-        3 => (any::<u8>(), any::<u8>(), 0..20u8)
+        3 => (any::<u8>(), any::<u8>(), 0..25u8)
             .prop_map(|(call, leg, to)| Step::Refer { call, leg, to }),
         4 => any::<u8>().prop_map(|party| Step::Join { party }),
         1 => any::<u8>().prop_map(|party| Step::Replace { party }),
@@ -207,7 +208,7 @@ fn step() -> impl Strategy<Value = Step> {
         1 => (any::<Option<bool>>(), 1..600_000u64)
             .prop_map(|(open, ms)| Step::Hours { open, ms }),
         2 => (1..=8u8, 0..12u8).prop_map(|(extension, to)| Step::Dial { extension, to }),
-        2 => (any::<u8>(), 0..20u8).prop_map(|(call, to)| Step::Add { call, to }),
+        2 => (any::<u8>(), 0..25u8).prop_map(|(call, to)| Step::Add { call, to }),
         2 => (any::<u8>(), 5..=8u8, 0..4u8)
             .prop_map(|(call, at, mode)| Step::Listen { call, at, mode }),
         3 => (1..=8u8, 0..6u8, 0..12u8)
@@ -226,6 +227,28 @@ fn centre() -> World {
     crate::follow_me::set(&mut world, "1003", &["0882", "1004"], 0);
     crate::follow_me::set(&mut world, "1002", &["0883"], 3_000);
     world
+}
+
+/// A parking lot, night mode, and a moderated room that is recorded.
+fn add_office_features(site: &mut Site) {
+    let slot = ParkSpec {
+        lot: Some("700".into()),
+        announce_call: true,
+        ..ParkSpec::default()
+    };
+    site.parking.insert("702".into(), slot);
+    for hours in site.hours.values_mut() {
+        (hours.night.code, hours.night.extensions) =
+            ("*280".into(), ["1001".into(), "1005".into()].into());
+    }
+    let room = RoomSpec {
+        moderator_pin: Some("99".into()),
+        wait_for_moderator: true,
+        end_with_moderator: true,
+        record: Some(strowger_core::site::RecordRule::Always),
+        ..RoomSpec::default()
+    };
+    site.rooms.insert("7001".into(), room);
 }
 
 /// The usual site; sales rings agents first for callbacks, in hours that come and go.
@@ -283,6 +306,7 @@ fn busy_site() -> Site {
     }
     site.parking.insert("701".to_string(), ParkSpec::default());
     site.rooms.insert("7000".to_string(), RoomSpec::default());
+    add_office_features(&mut site);
     for extension in ["1003", "1005", "1006"] {
         let spec = site.extensions.get_mut(&Extension::from(extension));
         spec.expect("the site has it").pickup = Some("office".to_string());
@@ -481,7 +505,18 @@ fn play(world: &mut World, step: &Step) {
                 let key = strowger_core::ivr::speech::DtmfDigit::parse('1').expect("a key");
                 let pressed = Observation::KeyPressed { leg, key };
                 let pressed = by_caller(world, call, MenuAnswer::Key(key), pressed);
-                world.observe(call, vec![pressed]);
+                let digits = format!("*{}", 1 + world.index % 5);
+                let control = world
+                    .row(call)
+                    .moderation()
+                    .map(|_| Observation::Dialled { leg, digits });
+                world.observe(
+                    call,
+                    vec![
+                        pressed,
+                        control.unwrap_or(Observation::ModeratorPinTyped { leg }),
+                    ],
+                );
             }
         }
         Step::Withdraw { callback } => {
