@@ -12,7 +12,7 @@ use strowger_media::{Clip, Event, EventReceiver, LegKey, PlayToken, Repeat, Tone
 use strowger_speech::prompt_pack::Phrase;
 use tracing::{debug, warn};
 
-use super::{quality, rtp_timeout};
+use super::{failure_tone, quality, rtp_timeout};
 use crate::Shared;
 use crate::legs::dtmf::{self, DtmfPress};
 use crate::legs::{LegEntry, on_media_received, srtp};
@@ -33,6 +33,24 @@ pub fn tone_zone(shared: &Shared, leg: LegId) -> ToneZone {
     let site = call.and_then(|call| state.site(&state.calls.get(&call)?.tenant));
     site.map(|site| ToneZone::from_calling_code(&site.numbering.country))
         .unwrap_or_default()
+}
+
+/// An announcement as a leg hears it.
+pub fn announcement(
+    shared: &Shared,
+    leg: LegId,
+    language: Language,
+    what: Announcement,
+) -> Arc<Clip> {
+    let speech = system_prompt(shared, language, Phrase::Announcement(&what));
+    let Announcement::CallFailed(failure) = what else {
+        return speech;
+    };
+    Arc::new(failure_tone::append(
+        &speech,
+        failure,
+        tone_zone(shared, leg),
+    ))
 }
 
 /// A phrase as audio. English stands in for a prompt pack that was removed or has not reached this node yet.

@@ -192,11 +192,9 @@ impl NodeLegs {
         };
         // The length of the sound, if it has one and plays.
         let begun = match audio {
-            Audio::Say(language, announcement) => once(system_prompt(
-                shared,
-                language,
-                Phrase::Announcement(&announcement),
-            )),
+            Audio::Say(language, announcement) => {
+                once(playback::announcement(shared, leg, language, announcement))
+            }
             Audio::Prompt(blob)
             | Audio::Advert(blob)
             | Audio::Whisper(blob)
