@@ -120,6 +120,9 @@ pub struct ExtensionsImported {
     pub unchanged: u64,
     /// Extensions removed.
     pub removed: u64,
+    /// Rows that were skipped because the export marks them as disabled.
+    #[serde(default)]
+    pub disabled: u64,
     /// With `list_rejected`, the invalid rows. If there are any, nothing was imported.
     #[serde(default)]
     pub rejected: Vec<crate::CustomerReject>,

@@ -5,9 +5,12 @@
 //! too, it belongs to the text; an import may then change its password and nothing else.
 //! Likewise, a `[[mailbox]]` takes over an imported voicemail box.
 
+mod follow_me;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_core::ids::{Extension, MailboxName};
+use strowger_core::pbx::follow_me::FollowMeChange;
 use strowger_core::site::{ExtensionSpec, MailboxSpec, Site, Target};
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering;
@@ -39,6 +42,10 @@ pub struct Import {
     pub changed: BTreeSet<Extension>,
     /// Extensions of an earlier import that this one removes.
     pub removed: BTreeSet<Extension>,
+    /// Rows that were skipped because they are disabled.
+    pub disabled: usize,
+    /// Follow Me settings, to commit once the site is active.
+    pub follow_me: BTreeMap<Extension, FollowMeChange>,
     /// What was not carried over.
     pub warnings: Vec<String>,
 }
@@ -73,24 +80,49 @@ pub fn import(
         targets: describe::reachable_targets(site),
     };
     let limit = limits::EXTENSION_IMPORT_ROWS_MAX;
-    let (users, mut warnings) = sheet.read(
+    let (mut users, mut warnings) = sheet.read(
         site,
         &pbx::extensions(),
         pbx::require_extensions,
         limit,
         |table, row| importer.add(table, row),
     )?;
-    warnings.extend(users.iter().flat_map(|user| user.warnings(sheet.file)));
     if replace {
         importer.remove_unlisted(sheet.file)?;
     }
-    Ok(Import {
-        warnings,
-        ..importer.made
-    })
+    let mut made = importer.made;
+    let directory = Directory::from_site(&made.site);
+    for user in &mut users {
+        let extension = Extension::from(user.extension.as_str());
+        made.disabled += usize::from(user.is_disabled);
+        if user.is_disabled && made.site.extensions.contains_key(&extension) {
+            user.notes.push("it already exists here and stays active: remove it from the site file, or import with --replace".to_owned());
+        }
+        if let Some(change) = follow_me::change(&made.site, &directory, user) {
+            made.follow_me.insert(extension, change);
+        }
+        warnings.extend(user.warnings(sheet.file));
+    }
+    warnings.extend(crate::phones::phonebook::overflow_warnings(&made.site));
+    Ok(Import { warnings, ..made })
 }
 
 impl Import {
+    /// Leaves out what a cluster below feature level 3 cannot store.
+    pub fn restrict_to_level_2(&mut self) {
+        let mut lists = std::mem::take(&mut self.follow_me)
+            .into_values()
+            .filter_map(|change| change.numbers);
+        let mut has_dropped = lists.any(|list| !list.is_empty());
+        for spec in self.site.extensions.values_mut() {
+            has_dropped |= spec.record.take().is_some();
+            has_dropped |= std::mem::take(&mut spec.is_unlisted);
+        }
+        if has_dropped {
+            self.warnings.push("Follow Me, recording and phonebook columns ignored: import again once all nodes are upgraded".to_owned());
+        }
+    }
+
     fn lists(&self, extension: &Extension) -> bool {
         self.passwords.contains_key(extension) || self.passwordless.contains(extension)
     }
@@ -136,6 +168,9 @@ impl Import {
 impl Importer {
     fn add(&mut self, table: &Table, row: &Row) -> Result<User, Error> {
         let mut user = User::read(table, row)?;
+        if user.is_disabled {
+            return Ok(user);
+        }
         let extension = Extension::from(user.extension.as_str());
         let made = &mut self.made;
         made.check(&user, &extension)?;
@@ -164,8 +199,10 @@ impl Importer {
             || user.caller_id.is_some()
             || user.emergency_caller_id.is_some()
             || user.pickup.is_some()
+            || user.record.is_some()
+            || user.is_unlisted
         {
-            user.notes.push("name, caller IDs, pickup group and voicemail ignored: the site file defines this extension".to_owned());
+            user.notes.push("name, caller IDs, recording, listing, pickup group and voicemail ignored: the site file defines this extension".to_owned());
         }
         Ok(user)
     }
@@ -178,6 +215,12 @@ impl Importer {
         }
         if table.has("pickup") || table.has("call_group") {
             spec.pickup.clone_from(&user.pickup);
+        }
+        if User::has_recording_column(table) {
+            spec.record = users::record_rule(user);
+        }
+        if table.has("unlisted") {
+            spec.is_unlisted = user.is_unlisted;
         }
         if table.has("emergency_caller_id") {
             spec.emergency_caller_id
@@ -462,6 +505,38 @@ mod tests {
         )
         .expect_err("not a number");
         assert_eq!(fault.place.as_deref(), Some("u.csv:2"));
+    }
+
+    #[test]
+    fn a_disabled_extension_is_not_activated() {
+        let csv = b"Number,AuthPassword,Disabled,RecordCalls,HideInPhonebook\n51,a,0,1,1\n52,,1,0,0\n1001,b,1,0,0\n";
+        let made = import(&site(), "u.csv", csv, false).expect("valid");
+        assert_eq!(names(&made.added), ["51"]);
+        assert_eq!((made.disabled, made.passwords.len()), (2, 1));
+        let (spec, _) = settings(&made.site, &"51".into());
+        assert!(spec.is_unlisted && spec.record.is_some());
+        let warnings = made.warnings.concat();
+        assert!(warnings.contains("u.csv:3: extension 52: not imported"));
+        assert!(warnings.contains("extension 1001: it already exists"));
+        let (users, warnings) = users::read_table(&site(), "u.csv", csv).expect("valid");
+        assert_eq!((users.len(), warnings.len(), users[0].record), (1, 2, None));
+    }
+
+    #[test]
+    fn follow_me_keeps_the_numbers_that_can_be_dialled() {
+        let csv = b"extension,secret,findmefollow_grplist,findmefollow_enabled,findmefollow_pre_ring,findmefollow_needsconf\n\
+            51,a,51-52-5550123#-52,yes,7,CHECKED\n52,b,52-1001,,0,\n";
+        let made = import(&site(), "u.csv", csv, false).expect("valid");
+        let wanted =
+            [("52", true, 7_000), ("1001", false, 0)].map(|(to, on, delay_ms)| FollowMeChange {
+                enabled: Some(on),
+                numbers: Some(vec![to.to_owned()]),
+                delay_ms: Some(delay_ms),
+                ring_ms: None,
+                confirm: Some(on),
+            });
+        assert_eq!(Vec::from_iter(made.follow_me.into_values()), wanted);
+        assert!(made.warnings.concat().contains("\"5550123\" ignored"));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use strowger_core::ids::Extension;
-use strowger_core::site::{CallerId, ExtensionSpec, MailboxOwner, MailboxSpec, Site};
+use strowger_core::site::{CallerId, ExtensionSpec, MailboxOwner, MailboxSpec, RecordRule, Site};
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::{self, Subscriber};
 use strowger_platform::fault::{OperatorError, code};
@@ -61,20 +61,42 @@ pub(super) fn to_csv(users: &[User]) -> Option<Vec<u8>> {
     writer.into_inner().ok()
 }
 
-/// The rows of a table, and warnings.
+/// The enabled rows of a table, and warnings.
 pub(super) fn read_table(
     site: &Site,
     file: &str,
     bytes: &[u8],
 ) -> Result<(Vec<User>, Vec<String>), OperatorError> {
     let sheet = Sheet::new(file, bytes);
-    Ok(sheet.read(
+    let (mut users, mut warnings) = sheet.read(
         site,
         &pbx::extensions(),
         pbx::require_extensions,
         limits::EXTENSIONS_MAX,
-        User::read,
-    )?)
+        |table, row| {
+            let mut user = User::read(table, row)?;
+            user.defer_follow_me();
+            // A site that already names an export must not start recording with an upgrade.
+            if let Some(rule) = user.record.take_if(|_| !table.has("record")) {
+                user.notes.push(format!(
+                    "recording columns ignored: add a `record` column with \"{rule}\""
+                ));
+            }
+            Ok(user)
+        },
+    )?;
+    warnings.extend(
+        users
+            .extract_if(.., |user| user.is_disabled)
+            .flat_map(|user| user.warnings(file)),
+    );
+    Ok((users, warnings))
+}
+
+pub(super) fn record_rule(user: &User) -> Option<RecordRule> {
+    RecordRule::ALL
+        .into_iter()
+        .find(|rule| user.record == Some(rule.as_str()))
 }
 
 /// The voicemail box that a row describes.
@@ -134,6 +156,8 @@ impl SiteReader<'_> {
         spec: &mut ExtensionSpec,
     ) -> Result<(), OperatorError> {
         spec.name = user.name.clone().or(spec.name.take());
+        spec.record = record_rule(user).or(spec.record);
+        spec.is_unlisted |= user.is_unlisted;
         spec.pickup = user.pickup.clone().or(spec.pickup.take());
         if let Some(number) = &user.emergency_caller_id {
             spec.emergency_caller_id = Some(super::emergency::caller_id(number, place)?);

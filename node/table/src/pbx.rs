@@ -1,12 +1,15 @@
 //! Tables of extensions and phones, including FreePBX Bulk Handler and 3CX exports.
 
+mod call_handling;
+
+pub use self::call_handling::FollowMeColumns;
 use crate::{Error, Field, Row, Schema, Table, cell, fold};
 
 /// Characters of a password, name or pickup group.
 const TEXT_MAX: usize = 64;
 
 /// The header that [`records`] writes.
-const COLUMNS: [&str; 9] = [
+const COLUMNS: [&str; 11] = [
     "extension",
     "password",
     "name",
@@ -16,6 +19,8 @@ const COLUMNS: [&str; 9] = [
     "voicemail_pin",
     "voicemail_email",
     "emergency_caller_id",
+    "record",
+    "unlisted",
 ];
 
 const EXTENSION: &str =
@@ -52,11 +57,13 @@ pub fn extensions() -> Schema {
         Field::new("voicemail_notify", "vmemailoptions"),
         Field::new("auth_id", ""),
         Field::new("tech", ""),
-        Field::new("disabled", ""),
+        Field::new("disabled", "isdisabled deaktiviert 禁用"),
+        Field::new("enabled", ""),
+        Field::new("unlisted", "hideinphonebook dontshowextinphbk"),
     ];
     Schema {
         adjust: Some(adjust),
-        ..Schema::new(fields)
+        ..Schema::new(fields.into_iter().chain(call_handling::fields()))
     }
 }
 
@@ -135,12 +142,37 @@ pub fn integer(text: &str) -> &str {
     }
 }
 
+/// A yes/no cell. An unknown value is an error, since a guess could activate an extension or record its calls.
+fn flag(table: &Table, row: &Row, field: &str) -> Result<Option<bool>, Error> {
+    let Some(text) = table.value(row, field) else {
+        return Ok(None);
+    };
+    match (cell::parse_bool(integer(text)), fold(text).as_str()) {
+        (Some(value), _) => Ok(Some(value)),
+        (None, "checked") => Ok(Some(true)),
+        (None, word @ ("enabled" | "disabled")) => {
+            Ok(Some((word == "disabled") == (field == "disabled")))
+        }
+        _ if cell::is_placeholder(text) => Ok(None),
+        _ => Err(invalid_cell(row, field, text, "use 1 or 0, or yes or no")),
+    }
+}
+
+fn invalid_cell(row: &Row, field: &str, text: &str, next: &str) -> Error {
+    Error::new(
+        format!("invalid {field} value \"{}\"", cell::excerpt(text)),
+        next,
+    )
+    .at(row.line)
+}
+
 fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 /// One row of an extension table.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "independent columns")]
 pub struct User {
     /// Its line.
     pub line: u64,
@@ -164,6 +196,14 @@ pub struct User {
     pub pin: Option<String>,
     /// The address for voicemail to e-mail.
     pub email: Option<String>,
+    /// The exporting PBX has disabled it. Its other columns are not read, and it must not be activated.
+    pub is_disabled: bool,
+    /// It is hidden from the phonebook.
+    pub is_unlisted: bool,
+    /// The recording rule, as the site file writes it.
+    pub record: Option<&'static str>,
+    /// Follow Me, if the table has a column for its list.
+    pub follow_me: Option<FollowMeColumns>,
     /// What cannot be carried over.
     pub notes: Vec<String>,
 }
@@ -191,6 +231,17 @@ impl User {
                 ),
                 "format the column as text and enter the digits",
             );
+        }
+        if flag(table, row, "disabled")? == Some(true)
+            || flag(table, row, "enabled")? == Some(false)
+        {
+            return Ok(Self {
+                line: row.line,
+                extension: extension.to_owned(),
+                is_disabled: true,
+                notes: vec!["not imported: it is disabled in the export".to_owned()],
+                ..Self::default()
+            });
         }
         let parts: Vec<&str> = value("first_name")
             .into_iter()
@@ -231,6 +282,9 @@ impl User {
             value("emergency_caller_id").and_then(|text| user.read_caller_id(text));
         user.read_pickup(table, row);
         user.read_voicemail(table, row);
+        user.is_unlisted = flag(table, row, "unlisted")? == Some(true);
+        user.read_recording(table, row)?;
+        user.read_follow_me(table, row)?;
         Ok(user)
     }
 
@@ -257,12 +311,6 @@ impl User {
                 "technology \"{}\" ignored: it becomes a SIP extension",
                 cell::excerpt(tech)
             ));
-        }
-        if value("disabled").and_then(cell::parse_bool) == Some(true) {
-            self.notes.push(
-                "disabled state ignored: remove the row unless the extension should be active"
-                    .to_owned(),
-            );
         }
     }
 
@@ -398,15 +446,17 @@ pub fn records<'u>(users: impl IntoIterator<Item = &'u User>) -> Vec<Vec<&'u str
             user.pin.as_deref(),
             user.email.as_deref(),
             user.emergency_caller_id.as_deref(),
+            user.record,
+            user.is_unlisted.then_some("yes"),
         ]
         .map(Option::unwrap_or_default)
     };
-    let rows: Vec<[&str; 9]> = users.into_iter().map(cells).collect();
+    let rows: Vec<[&str; 11]> = users.into_iter().map(cells).collect();
     let used = rows
         .iter()
         .filter_map(|row| row.iter().rposition(|text| !text.is_empty()));
     let last = used.fold(1, usize::max);
-    let header: [&str; 9] = COLUMNS;
+    let header: [&str; 11] = COLUMNS;
     std::iter::once(header)
         .chain(rows)
         .map(|row| row[..=last].to_vec())
@@ -453,6 +503,51 @@ mod tests {
             let user = user(text).expect(text);
             assert_eq!(records([&user])[1].join(","), wanted);
             assert!(user.notes.concat().contains(note), "{:?}", user.notes);
+        }
+    }
+
+    #[test]
+    fn the_disabled_state_is_never_guessed() {
+        for (column, text, wanted) in [
+            ("Disabled", "1", Some(true)),
+            ("Disabled", "1.0", Some(true)),
+            ("Disabled", "TRUE", Some(true)),
+            ("Disabled", "disabled", Some(true)),
+            ("Enabled", "False", Some(true)),
+            ("Disabled", "0", Some(false)),
+            ("Disabled", "", Some(false)),
+            ("MS365SignInDisabled", "1", Some(false)),
+            ("Disabled", "soon", None),
+        ] {
+            let user = user(&format!("Number,AuthPassword,{column}\n31,pw,{text}\n"));
+            assert_eq!(
+                user.ok().map(|user| user.is_disabled),
+                wanted,
+                "{column} {text}"
+            );
+        }
+    }
+
+    #[test]
+    fn no_more_is_recorded_than_in_the_exporting_pbx() {
+        let freepbx = "recording_in_external,recording_out_external,recording_in_internal,recording_out_internal,recording_ondemand";
+        for (columns, cells, rule, notes) in [
+            (freepbx, "force,yes,force,yes,disabled", Some("always"), 0),
+            (freepbx, "never,never,never,never,enabled", Some("never"), 0),
+            (
+                freepbx,
+                "dontcare,no,dontcare,no,enabled",
+                Some("on-demand"),
+                0,
+            ),
+            (freepbx, "force,force,dontcare,dontcare,disabled", None, 1),
+            ("recording_in_external", "force", None, 1),
+            ("RecordCalls,RecordExternal", "1,0", Some("always"), 0),
+            ("RecordCalls,RecordExternalCallsOnly", "1,1", None, 1),
+            ("record", "On demand", Some("on-demand"), 0),
+        ] {
+            let user = user(&format!("extension,secret,{columns}\n31,pw,{cells}\n")).expect(cells);
+            assert_eq!((user.record, user.notes.len()), (rule, notes), "{cells}");
         }
     }
 

@@ -185,8 +185,12 @@ fn text(result: &ExtensionsImported) -> String {
     } else {
         "active:"
     };
+    let disabled = match result.disabled {
+        0 => String::new(),
+        count => format!(", {count} disabled and skipped"),
+    };
     format!(
-        "{what} version {}; {} added, {} updated, {} unchanged, {} removed\n",
+        "{what} version {}; {} added, {} updated, {} unchanged, {} removed{disabled}\n",
         result.version, result.added, result.updated, result.unchanged, result.removed
     )
 }

@@ -23,6 +23,10 @@ fn present<const N: usize>(pairs: [(&str, &Option<String>); N]) -> Values {
         .collect()
 }
 
+fn unlisted(is_set: bool) -> Option<(String, serde_json::Value)> {
+    is_set.then(|| ("unlisted".to_owned(), true.into()))
+}
+
 impl Draft {
     /// The paths of the extension tables.
     pub fn table_paths(&self) -> Vec<String> {
@@ -87,7 +91,12 @@ impl Draft {
                 ("name", &spec.name),
                 ("caller_id", &spec.caller_id),
                 ("pickup", &spec.pickup),
-            ]),
+                ("emergency_caller_id", &spec.emergency_caller_id),
+                ("record", &spec.record.map(|rule| rule.as_str().to_owned())),
+            ])
+            .into_iter()
+            .chain(unlisted(spec.is_unlisted))
+            .collect(),
             mailbox: mailbox
                 .as_ref()
                 .map(|spec| present([("pin", &spec.pin), ("email", &spec.email)])),
@@ -107,7 +116,10 @@ impl Draft {
                     ("name", &user.name),
                     ("caller_id", &user.caller_id),
                     ("pickup", &user.pickup),
+                    ("emergency_caller_id", &user.emergency_caller_id),
+                    ("record", &user.record.map(str::to_owned)),
                 ]));
+                extension.extend(unlisted(user.is_unlisted));
                 rows.push(Row {
                     extension,
                     mailbox: user

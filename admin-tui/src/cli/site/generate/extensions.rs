@@ -22,7 +22,7 @@ pub(super) struct ExtensionRoster {
     listed: Vec<User>,
     /// Caller IDs other than the main DID, with the extensions that use them.
     pub(super) dids: BTreeMap<String, Vec<String>>,
-    /// The table's name, and how its columns were read.
+    /// The table's name, how its columns were read, and its disabled rows.
     file: String,
     columns: Vec<String>,
 }
@@ -108,22 +108,28 @@ impl ExtensionRoster {
             .map_err(failure)?;
         table.require(&["extension"]).map_err(failure)?;
         let (mut listed, mut known) = (Vec::new(), BTreeSet::new());
+        let (file, mut columns) = (path.display().to_string(), table.report());
         for row in atomic_import::rows(&table).map_err(failure)? {
-            let user = User::read(&table, &row).map_err(failure)?;
+            let mut user = User::read(&table, &row).map_err(failure)?;
+            if user.is_disabled {
+                columns.extend(user.warnings(&file));
+                continue;
+            }
+            user.defer_follow_me();
             check(&user.extension, &known).map_err(|error| failure(error.at(row.line)))?;
             known.insert(user.extension.clone());
             listed.push(user);
         }
         if listed.is_empty() {
             return Err(failure(Error::new(
-                "the file has no extensions",
+                "the file has no extensions, or only disabled ones",
                 "add a row for each",
             )));
         }
         Ok(Self {
             listed,
-            file: path.display().to_string(),
-            columns: table.report(),
+            file,
+            columns,
             ..Self::default()
         })
     }
@@ -243,7 +249,12 @@ impl ExtensionRoster {
 }
 
 fn needs_table(user: &User) -> bool {
-    let has_settings = user.voicemail || user.caller_id.is_some() || user.pickup.is_some();
+    let has_settings = user.voicemail
+        || user.caller_id.is_some()
+        || user.pickup.is_some()
+        || user.emergency_caller_id.is_some()
+        || user.record.is_some()
+        || user.is_unlisted;
     // `range` would take these signs for a range.
     user.password.is_some() || has_settings || user.extension.contains(['-', '.'])
 }

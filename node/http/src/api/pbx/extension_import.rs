@@ -1,5 +1,6 @@
 //! Imports of extensions: validated with line numbers, sealed and put in force.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::Json;
@@ -7,9 +8,14 @@ use axum::body::Bytes;
 use axum::extract::Query;
 use axum::extract::rejection::BytesRejection;
 use axum::http::{HeaderMap, header};
+use futures_util::{StreamExt, stream};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use strowger_api as api;
+use strowger_core::ids::Extension;
+use strowger_core::pbx::follow_me::FollowMeChange;
+use strowger_core::state::command::{Action, Command};
+use strowger_service::NodeContext;
 use strowger_service::commit::internal_error;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
@@ -18,6 +24,9 @@ use strowger_site::import::import as merged;
 use strowger_site::sheet::Sheet;
 
 use crate::api::site::versions::{apply, mail_server_warning, plan, seal_secrets};
+
+/// Follow Me commands in flight, so that they share log entries.
+const COMMITS_IN_FLIGHT: usize = 64;
 
 /// The options of an import whose body is CSV. A JSON body has its own.
 #[derive(Debug, Default, Deserialize)]
@@ -62,6 +71,21 @@ pub async fn import(
         }
         Err(invalid) => return Err(ApiError(*invalid.fault)),
     };
+    if !context.has_level(3) {
+        made.restrict_to_level_2();
+    }
+    made.follow_me.retain(|extension, change| {
+        let key = (row.site.tenant.clone(), extension.clone());
+        let stored = context
+            .state
+            .read()
+            .forwarding
+            .get(&key)
+            .map(|row| row.follow_me.clone())
+            .unwrap_or_default();
+        stored.with_change(change.clone()) != Ok(stored)
+    });
+    made.changed.extend(made.follow_me.keys().cloned());
     let rows = made.passwords.len() + made.passwordless.len();
     let read = ParsedSite {
         site: made.site,
@@ -75,7 +99,7 @@ pub async fn import(
     let updated = made.changed.difference(&made.added).count();
     let count = |length: usize| u64::try_from(length).unwrap_or(u64::MAX);
     (result.added, result.removed) = (count(made.added.len()), count(made.removed.len()));
-    result.updated = count(updated);
+    (result.updated, result.disabled) = (count(updated), count(made.disabled));
     result.unchanged = count(rows.saturating_sub(made.added.len() + updated));
     result.warnings = made.warnings;
     result
@@ -86,7 +110,41 @@ pub async fn import(
         let Json(change) = apply(&context, plan, read.site, read.text, secrets, generated).await?;
         (result.version, result.generated) = (change.version, change.generated);
     }
+    if !dry_run {
+        result
+            .warnings
+            .extend(commit_follow_me(&context, made.follow_me).await);
+    }
     Ok(Json(result))
+}
+
+/// A failure is a warning, because the site is active and its generated passwords are returned only once.
+async fn commit_follow_me(
+    context: &NodeContext,
+    changes: BTreeMap<Extension, FollowMeChange>,
+) -> Option<String> {
+    let mut commits = stream::iter(changes)
+        .map(|(extension, change)| async move {
+            let command = Command::Act {
+                id: String::new(),
+                tenant: context.tenant(),
+                action: Action::FollowMe {
+                    extension: extension.clone(),
+                    change,
+                },
+            };
+            (extension, context.commit(&command).await)
+        })
+        .buffered(COMMITS_IN_FLIGHT);
+    while let Some((extension, outcome)) = commits.next().await {
+        if let Err(ApiError(fault)) = outcome {
+            return Some(format!(
+                "the Follow Me import stopped at extension {extension}: {}; import the file again",
+                fault.what
+            ));
+        }
+    }
+    None
 }
 
 /// The import, from either kind of body.
