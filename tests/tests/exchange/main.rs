@@ -79,6 +79,7 @@ mod monitoring;
 mod moving;
 mod names;
 mod node_kill;
+mod office;
 mod old_exchange;
 mod openapi;
 mod operations;

@@ -9,7 +9,7 @@ use strowger_tests::lamp::{Lamp, Light};
 use strowger_tests::phone::{Call, Login, Phone, Policy};
 use strowger_tests::poll::eventually;
 
-const SOON: Duration = Duration::from_secs(30);
+pub(super) const SOON: Duration = Duration::from_secs(30);
 const ANSWER: Policy = Policy::Answer {
     after: Duration::ZERO,
     talk: None,
@@ -53,14 +53,14 @@ fn start(nodes: u8, tenant: &str) -> Cluster {
     })
 }
 
-fn phone(cluster: &Cluster, user: &str, hz: u32) -> Phone {
+pub(super) fn phone(cluster: &Cluster, user: &str, hz: u32) -> Phone {
     let phone = Phone::new([127, 0, 0, 81].into(), user, &cluster.password(user), hz);
     assert_eq!(phone.register(cluster.service(0), 600), Some(200));
     phone.set_policy(ANSWER);
     phone
 }
 
-fn carrier() -> Phone {
+pub(super) fn carrier() -> Phone {
     let carrier = Phone::at(([127, 0, 0, 50], 5070).into(), "+4930555001", "", 700);
     carrier.set_policy(ANSWER);
     carrier
@@ -81,13 +81,13 @@ fn baresip(cluster: &Cluster, user: &str) -> Baresip {
     phone
 }
 
-fn cli(cluster: &Cluster, line: &str) -> String {
+pub(super) fn cli(cluster: &Cluster, line: &str) -> String {
     let (code, out, err) = cluster.command(&line.split(' ').collect::<Vec<_>>());
     assert_eq!(code, 0, "{line}: {err}");
     out
 }
 
-fn assert_hears(call: &Call, hz: u32) {
+pub(super) fn assert_hears(call: &Call, hz: u32) {
     call.audio().forget();
     assert!(
         call.wait(SOON, |_| call.audio().hears(hz)).is_some(),
