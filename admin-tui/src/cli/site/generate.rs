@@ -7,6 +7,7 @@
 mod carrier;
 mod countries;
 pub mod extensions;
+mod office;
 mod presets;
 pub mod service_level;
 mod template;
@@ -69,7 +70,7 @@ pub struct NewSite {
     /// Queue for inbound calls
     #[arg(long, value_name = "NAME")]
     pub queue: Option<String>,
-    /// Add the IVR, outcomes, agent script, case type and report of a line of business
+    /// Add office features, or the IVR, outcomes, agent script, case type and report of a line of business
     #[arg(long, value_enum, value_name = "NAME")]
     pub template: Option<Template>,
     /// Service level formula: the denominator for calls answered within target

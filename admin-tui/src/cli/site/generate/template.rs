@@ -3,9 +3,13 @@
 //! Each is a TOML fragment that continues the `[[queue]]` section and defines the menu `welcome`. `$queue` stands
 //! for the queue's name.
 
+use super::{Plan, office};
+
 /// A line of business.
-#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Template {
+    /// Auto attendant, reception, night mode, voicemail, parking and a conference room
+    Office,
     /// Customer and technical support
     Support,
     /// Order taking and returns
@@ -22,8 +26,9 @@ pub enum Template {
 }
 
 impl Template {
-    pub(super) fn text(self, queue: &str) -> String {
+    pub(super) fn text(self, plan: &Plan) -> String {
         let own = match self {
+            Self::Office => return office::text(plan),
             Self::Support => include_str!("templates/support.toml"),
             Self::Orders => include_str!("templates/orders.toml"),
             Self::Bookings => include_str!("templates/bookings.toml"),
@@ -31,6 +36,6 @@ impl Template {
             Self::Collections => include_str!("templates/collections.toml"),
             Self::Surveys => include_str!("templates/surveys.toml"),
         };
-        format!("{own}\n{}", include_str!("templates/common.toml")).replace("$queue", queue)
+        format!("{own}\n{}", include_str!("templates/common.toml")).replace("$queue", &plan.queue)
     }
 }

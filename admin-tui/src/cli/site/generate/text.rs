@@ -1,7 +1,7 @@
 //! The text of a new site file. It is written for people who have never seen one.
 
 use super::carrier::{self, Carrier};
-use super::{Plan, USUAL_NUMBERS};
+use super::{Plan, Template, USUAL_NUMBERS, office};
 use crate::text::sanitise;
 
 /// People who answer the queue to begin with. The file says how to add more.
@@ -18,13 +18,20 @@ pub(super) fn render_site(plan: &Plan) -> String {
         queue(plan)
             + &plan
                 .template
-                .map(|template| template.text(&plan.queue))
+                .map(|template| template.text(plan))
                 .unwrap_or_default(),
         agents(plan),
-        hours(),
-        trunk(plan),
+        if is_office(plan) {
+            trunk(plan)
+        } else {
+            hours() + "\n" + &trunk(plan)
+        },
     ];
     parts.join("\n")
+}
+
+fn is_office(plan: &Plan) -> bool {
+    plan.template == Some(Template::Office)
 }
 
 fn head(plan: &Plan) -> String {
@@ -78,6 +85,12 @@ name = \"{name}\"
 domain = \"{domain}\"
 "
     );
+    if is_office(plan) {
+        let reception = office::reception(plan);
+        text.push_str(&format!(
+            "voicemail_operator = \"extension:{reception}\"    # for callers who press 0\n"
+        ));
+    }
     match &plan.timezone {
         Some(zone) => text.push_str(&format!("timezone = \"{zone}\"\n")),
         None => text.push_str("# timezone = \"Europe/Berlin\"\n"),
@@ -128,6 +141,11 @@ fn number(plan: &Plan) -> String {
         Some(_) => ("menu:welcome".to_owned(), ""),
         None => (format!("queue:{queue}"), "# greeting = \"hello.wav\"\n"),
     };
+    let hours = if is_office(plan) {
+        format!("hours = \"office\"\nclosed = \"mailbox:{queue}\"")
+    } else {
+        "# hours = \"office\"  # see below".to_owned()
+    };
     format!(
         "\
 # Main DID. It must match the number the carrier sends; with `country` set, any format works.
@@ -135,7 +153,7 @@ fn number(plan: &Plan) -> String {
 number = \"{number}\"
 target = \"{target}\"
 public = true
-{greeting}# hours = \"office\"  # see below
+{greeting}{hours}
 "
     )
 }
