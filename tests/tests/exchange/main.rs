@@ -102,6 +102,7 @@ mod queue;
 mod quorum_loss;
 mod races;
 mod reaching;
+mod reception;
 mod reconnect;
 mod recording;
 mod recover;

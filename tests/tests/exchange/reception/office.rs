@@ -1,0 +1,271 @@
+//! The office, its carrier and four baresip phones. Each phone sends its own tone.
+
+use std::ops::{Deref, DerefMut};
+use std::time::Duration;
+
+use strowger_tests::asterisk::Asterisk;
+use strowger_tests::baresip::{Account, Baresip};
+use strowger_tests::cluster::{Cluster, GREETING_HZ, MUSIC_HZ};
+use strowger_tests::lamp::Lamp;
+use strowger_tests::phone::Login;
+use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::tone;
+use strowger_tests::unpacked::Unpacked;
+
+pub const SOON: Duration = Duration::from_secs(30);
+const PHONE_HZ: [u32; 4] = [620, 1_000, 1_800, 2_100];
+const RINGBACK_HZ: u32 = 425;
+
+/// One codec on both sides: a transcoding Asterisk may discard the new RTP stream after a failover (see
+/// docs/reference/interoperability.md).
+const PJSIP: &str = "
+[udp]
+type = transport
+protocol = udp
+bind = 127.0.0.52:5070
+[line](!)
+type = endpoint
+context = pstn
+direct_media = no
+media_address = 127.0.0.52
+bind_rtp_to_media_address = yes
+[pbx](line)
+allow = ulaw
+[pbx]
+type = identify
+endpoint = pbx
+match = 127.0.0.0/30
+[subscriber](line)
+allow = ulaw
+[subscriber]
+type = identify
+endpoint = subscriber
+match = 127.0.0.64/26
+";
+
+const DIALPLAN: &str = "
+[pstn]
+exten => _0305554XXX,1,Dial(PJSIP/pbx/sip:+49${EXTEN:1}@127.0.0.1)
+exten => +491715550123,1,Dial(PJSIP/subscriber/sip:01715550123@127.0.0.74:5080)
+";
+
+pub struct Office {
+    pub reception: Person,
+    pub colleague: Person,
+    /// Behind the carrier.
+    pub customer: Person,
+    /// The colleague's mobile, behind the carrier.
+    pub mobile: Person,
+    _carrier: Asterisk,
+    pub cluster: Cluster,
+    kills: bool,
+    dead: Option<u64>,
+}
+
+impl Office {
+    pub fn open(kills: bool) -> Option<Self> {
+        let package = Unpacked::new("asterisk")?;
+        let cluster = Cluster::start("reception.toml");
+        let files = [
+            ("pjsip.conf", PJSIP.to_owned()),
+            ("extensions.conf", DIALPLAN.to_owned()),
+        ];
+        Some(Self {
+            _carrier: Asterisk::start(package, &files),
+            reception: Person::new(0, "1001", Some(&cluster)),
+            colleague: Person::new(1, "1002", Some(&cluster)),
+            customer: Person::new(2, "0405550100", None),
+            mobile: Person::new(3, "01715550123", None),
+            cluster,
+            kills,
+            dead: None,
+        })
+    }
+
+    /// On a day with kills, kills the node that owns the calls: all arrive at the first service address.
+    pub fn failover(&mut self) {
+        if self.kills {
+            let service = self.cluster.service(0);
+            let owner = self.cluster.holder(service);
+            self.cluster.kill(owner);
+            self.dead = Some(owner);
+            eventually(SOON, "the address moves", || {
+                (self.cluster.holder(service) != owner).then_some(())
+            });
+        }
+    }
+
+    /// Waits until no call is left, and restarts the killed node.
+    pub fn settle(&mut self) {
+        eventually(SOON, "all calls end", || {
+            self.cluster
+                .any_api()
+                .list("/v1/calls")
+                .filter(Vec::is_empty)
+        });
+        if let Some(node) = self.dead.take() {
+            self.cluster.restart(node);
+        }
+        for person in self.people() {
+            person.forget();
+        }
+    }
+
+    pub fn people(&mut self) -> [&mut Person; 4] {
+        [
+            &mut self.reception,
+            &mut self.colleague,
+            &mut self.customer,
+            &mut self.mobile,
+        ]
+    }
+
+    pub fn call_menu(&mut self) {
+        self.customer.call("0305554000");
+        self.customer.hears(GREETING_HZ);
+    }
+
+    pub fn call_reception(&mut self) {
+        self.call_menu();
+        self.customer.press("0");
+        self.reception.answer();
+        self.customer.talks_to(&self.reception);
+    }
+
+    /// A BLF key or MWI lamp at the reception desk.
+    pub fn lamp(&self, number: &str, event: &str) -> Lamp {
+        let login = Login::new("1001", &self.cluster.password("1001"));
+        let mut lamp = Lamp::new([127, 0, 0, 75].into(), login, self.cluster.service(0));
+        assert_eq!(lamp.subscribe(number, event, 600).status(), Some(200));
+        lamp
+    }
+}
+
+pub struct Person {
+    phone: Baresip,
+    server: &'static str,
+    pub hz: u32,
+}
+
+impl Person {
+    /// An extension of `pbx`, or else a subscriber of the carrier.
+    fn new(index: u8, user: &str, pbx: Option<&Cluster>) -> Self {
+        let hz = PHONE_HZ[usize::from(index)];
+        let mut phone = Baresip::start(&Account {
+            address: [127, 0, 0, 71 + index].into(),
+            port: 5080,
+            server: pbx.map(|pbx| pbx.service(0)),
+            user,
+            password: &pbx.map(|pbx| pbx.password(user)).unwrap_or_default(),
+            transport: "udp",
+            tone_hz: hz,
+            answers: false,
+        });
+        assert!(pbx.is_none() || phone.registers(SOON));
+        let server = pbx.map_or("127.0.0.52:5070", |_| "127.0.0.1");
+        Self { phone, server, hz }
+    }
+
+    pub fn call(&mut self, number: &str) {
+        self.phone.forget();
+        self.phone.dial(&format!("sip:{number}@{}", self.server));
+    }
+
+    /// Dials a feature code, and waits until the PBX has confirmed it and hung up.
+    #[track_caller]
+    pub fn dial_code(&mut self, code: &str) {
+        self.call(code);
+        self.sees("CALL_ESTABLISHED");
+        self.is_released();
+    }
+
+    #[track_caller]
+    pub fn answer(&mut self) {
+        self.sees("CALL_INCOMING");
+        self.phone.forget();
+        self.phone.command("accept", "");
+        self.sees("CALL_ESTABLISHED");
+    }
+
+    pub fn transfer(&mut self, number: &str) {
+        self.phone
+            .command("transfer", &format!("sip:{number}@{}", self.server));
+    }
+
+    pub fn press(&mut self, digits: &str) {
+        for digit in digits.chars() {
+            self.phone.command("sndcode", &digit.to_string());
+            std::thread::sleep(Duration::from_millis(300));
+        }
+    }
+
+    #[track_caller]
+    pub fn sees(&mut self, event: &str) {
+        assert!(
+            self.phone.wait_for(event, SOON),
+            "no {event} in {:?}",
+            self.phone.events()
+        );
+    }
+
+    #[track_caller]
+    pub fn is_released(&mut self) {
+        self.sees("CALL_CLOSED");
+        self.phone.forget();
+    }
+
+    #[track_caller]
+    pub fn talks_to(&self, other: &Self) {
+        self.hears(other.hz);
+        other.hears(self.hz);
+    }
+
+    #[track_caller]
+    pub fn hears(&self, hz: u32) {
+        assert!(
+            self.receives(3, |audio| tone::heard(audio, tone::RATE, &[hz]).is_some()),
+            "no {hz} Hz"
+        );
+    }
+
+    /// Prompts are the only audio that is not a tone.
+    #[track_caller]
+    pub fn hears_speech(&self) {
+        let tones = [&PHONE_HZ[..], &[GREETING_HZ, MUSIC_HZ, RINGBACK_HZ]].concat();
+        let is_speech = |audio: &[i16]| {
+            tone::is_loud(audio) && tone::heard(audio, tone::RATE, &tones).is_none()
+        };
+        assert!(self.receives(6, is_speech), "no speech");
+    }
+
+    /// Waits for this many matching tenths of a second, from now on.
+    fn receives(&self, tenths: usize, matches: impl Fn(&[i16]) -> bool) -> bool {
+        let latest = || {
+            let path = self.phone.recordings().pop()?;
+            Some((tone::read_wav(&path)?.1, path))
+        };
+        let before = latest();
+        let found = within_time(SOON, || {
+            std::thread::sleep(Duration::from_millis(100));
+            let (audio, path) = latest()?;
+            let old = before.as_ref().filter(|(_, old)| *old == path);
+            let new = audio.get(old.map_or(0, |(audio, _)| audio.len())..)?;
+            (new.chunks_exact(800).filter(|tenth| matches(tenth)).count() >= tenths).then_some(())
+        });
+        found.is_some()
+    }
+}
+
+impl Deref for Person {
+    type Target = Baresip;
+
+    fn deref(&self) -> &Baresip {
+        &self.phone
+    }
+}
+
+impl DerefMut for Person {
+    fn deref_mut(&mut self) -> &mut Baresip {
+        &mut self.phone
+    }
+}
