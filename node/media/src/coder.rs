@@ -178,6 +178,15 @@ impl Decoder {
         }
     }
 
+    /// Conceals a lost Opus packet of this length.
+    pub(crate) fn conceal(&mut self, samples: usize, sound: &mut Vec<i16>) {
+        sound.clear();
+        sound.resize(samples, 0);
+        if let Some(opus) = &mut self.opus {
+            opus.conceal(sound);
+        }
+    }
+
     fn change_to(&mut self, codec: Codec) {
         if self.codec != codec {
             *self = Self::new(codec);

@@ -14,6 +14,7 @@ use crate::leg::Leg;
 use crate::mix::Mix;
 use crate::srtp::SrtpSession;
 use crate::stream::Duplex;
+use crate::track::Track;
 use crate::types::{Digit, LegKey, LegMedia, PlayToken, Repeat, Ringback};
 use crate::webrtc::WebRtcParams;
 
@@ -38,6 +39,7 @@ pub(crate) enum Command {
     Mix(LegKey, Mix),
     /// Keep the audio of a leg for mixes.
     KeepAudio(LegKey, Box<JitterBuffer>),
+    Record(LegKey, Box<Track>),
     Play(LegKey, Playback),
     Stop(LegKey),
     Modem(LegKey, Arc<UnixDatagram>),
@@ -80,6 +82,7 @@ impl Command {
             | Self::Unbridge(_)
             | Self::Mix(..)
             | Self::KeepAudio(..)
+            | Self::Record(..)
             | Self::Amd(..)
             | Self::Play(..)
             | Self::Modem(..)

@@ -37,6 +37,7 @@ use crate::socket::{self, BindMode, Waker};
 use crate::srtp::SrtpSession;
 use crate::stream::Duplex;
 use crate::tone::Tone;
+use crate::track::{Track, TrackReader};
 use crate::types::{
     Codec, Digit, EngineConfig, LegKey, LegMedia, NewLeg, OpenLeg, PlayToken, PortPriority, Repeat,
     Ringback,
@@ -413,7 +414,7 @@ impl Engine {
             .send_surely(worker, Command::Mix(leg, Mix::new(rings)))
     }
 
-    /// The sound of these legs, with a list for each channel of a recording. It is kept as long as
+    /// The sound of these legs, with a list for each channel of a stream. It is kept as long as
     /// somebody holds the rings. Legs that are not open are left out.
     pub(crate) fn rings(
         &self,
@@ -425,6 +426,23 @@ impl Engine {
         let second = second.iter().copied();
         let second = self.inner.rings(&mut directory, second)?;
         Ok([first, second])
+    }
+
+    /// Has a leg write to a track, by default a new one, for as long as that has a reader. `None` if the leg is not open.
+    pub(crate) fn attach_track(
+        &self,
+        leg: LegKey,
+        known: Option<TrackReader>,
+    ) -> Result<Option<TrackReader>, MediaError> {
+        let reader = known
+            .unwrap_or_else(|| TrackReader::new(self.inner.start.unwrap_or_else(Instant::now)));
+        let directory = self.inner.directory.lock();
+        let Some(entry) = directory.legs.get(&leg) else {
+            return Ok(None);
+        };
+        let command = Command::Record(leg, Box::new(Track::new(&reader)));
+        self.inner.send_surely(entry.worker, command)?;
+        Ok(Some(reader))
     }
 
     /// Ends the bridge of a leg, for both sides, and the mix that it receives. Does nothing to a

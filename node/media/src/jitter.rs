@@ -6,18 +6,18 @@
 //! is never measured. If it is slow or fast, its packets come later and later or earlier and
 //! earlier, and the delay follows them.
 //!
-//! Behind each packet there is already the sound that a loss needs: the last period of the voice,
-//! repeated and soon faded out. The next packet overwrites it. So a listener needs no state, and
-//! always finds something to take. While nobody speaks at the far end, comfort noise follows.
+//! Packets after a gap wait until the missing one is due, so they are decoded in order at no extra delay.
+//! Concealment follows every packet until the next overwrites it, so readers need no state.
 
-use std::ops::Range;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use crate::coder::Decoder;
+use crate::concealment::{RingWriter, is_quiet};
 use crate::limits;
-use crate::mix::limit_sample;
-use crate::noise::{NoiseGenerator, NoiseParams};
+use crate::noise::NoiseParams;
+use crate::received::{Arrival, ReceivedPacket};
+use crate::reorder::{ReorderBuffer, Verdict};
 use crate::ring::AudioRing;
 use crate::rtp::Packet;
 use crate::types::Codec;
@@ -29,51 +29,31 @@ const SPARE: i64 = 240;
 /// If a packet is not due for longer than this (200 ms), the sender or the network has made a jump.
 /// The listeners should receive the present, so the buffer starts anew.
 const EARLY_MAX: i64 = 1_600;
-/// A timestamp that is older than the newest by at most this much (0.5 s) belongs to a packet that
-/// others have overtaken. An older one means that the sender started anew.
-const OVERTAKEN_MAX: i64 = 4_000;
+/// A missing packet is given up this long (2 ms) before it is due, since its readers may be on other workers.
+const RELEASE_MARGIN: i64 = 16;
 /// For so long (5 s) all packets must have come early before the delay shrinks.
 const WINDOW: i64 = 40_000;
-/// Largest sample of a quiet packet.
-const QUIET: u16 = 400;
 /// A quiet packet is stretched or compressed by at most one sixteenth.
 const QUIET_SHARE: i64 = 16;
-/// Sound that does not follow the sound before it fades in (4 ms).
-const FADE_IN: i64 = 32;
-/// Length of the sound behind the last packet (40 ms), and of its first part, which is not faded.
-const TAIL: i64 = 320;
-const TAIL_FULL: i64 = 80;
-/// In a pause there is noise for so long ahead (100 ms): more follows every 50 ms.
-const NOISE_AHEAD: i64 = 800;
-/// Listeners may still take sound that is so old (200 ms): the recorder does.
-const TAKEN_LATE: i64 = 1_600;
-/// The period of a voice, or a multiple of it, from 67 to 200 Hz.
-const PERIOD_MIN: usize = 40;
-const PERIOD_MAX: usize = 120;
-/// The last samples, which are compared with earlier ones to find the period.
-const COMPARED: usize = 80;
-/// Samples needed to find it.
-const PAST: usize = PERIOD_MAX + COMPARED;
 
 /// The jitter buffer of one leg.
 pub(crate) struct JitterBuffer {
-    ring: Arc<AudioRing>,
+    pub(crate) writer: RingWriter,
+    /// Audio sent before this time is dropped: it may have been masked.
+    pub(crate) since: Option<Instant>,
     stream: Option<Stream>,
+    reorder: ReorderBuffer,
     decoder: Decoder,
     /// The samples of the present packet. It has room for any packet from the beginning.
     sound: Vec<i16>,
-    /// The noise of the present pause.
-    noise: Option<NoiseGenerator>,
 }
 
 /// The packets of one sender since it began.
 struct Stream {
-    ssrc: u32,
+    id: u32,
     /// The timestamp that comes next, and its place in the ring.
     timestamp: u32,
     next: i64,
-    /// The places of packets that were missing last.
-    gap: Range<i64>,
     /// Samples by which the delay is still to grow or, if negative, to shrink.
     owed: i64,
     /// The shortest time between arrival and playing in this window, and the end of the window.
@@ -84,123 +64,108 @@ struct Stream {
 impl JitterBuffer {
     pub(crate) fn new(ring: Arc<AudioRing>) -> Self {
         Self {
-            ring,
+            writer: RingWriter::new(ring),
+            since: None,
             stream: None,
+            reorder: ReorderBuffer::new(Duration::ZERO..=Duration::ZERO),
             decoder: Decoder::new(Codec::Pcma),
             sound: Vec::with_capacity(limits::DATAGRAM_MAX),
-            noise: None,
         }
     }
 
-    /// True while some leg receives a mix with this source.
-    pub(crate) fn is_used(&self) -> bool {
-        Arc::strong_count(&self.ring) > 1
+    pub(crate) fn receive(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival) {
+        match self.reorder.push(received, arrival) {
+            Verdict::InOrder => self.decode(received, arrival),
+            Verdict::Held => self.release(arrival.at),
+            Verdict::Late => self.adapt_to_late(received, arrival),
+            Verdict::Duplicate => {}
+        }
     }
 
-    /// True if both write into the same ring.
-    pub(crate) fn shares_ring_with(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.ring, &other.ring)
+    /// When the missing packet is given up, if one is awaited.
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        let earliest = self.reorder.deadline()?;
+        let due = |stream: &Stream| self.writer.ring.time_at(stream.next - RELEASE_MARGIN);
+        Some(self.stream.as_ref().map_or(earliest, due))
     }
 
-    /// The next packet begins a new stream.
-    pub(crate) fn restart(&mut self) {
-        self.stream = None;
-    }
-
-    /// Takes the audio of a packet.
-    pub(crate) fn receive(&mut self, codec: Codec, packet: &Packet<'_>, arrived: Instant) {
-        self.decoder.decode(codec, packet.payload, &mut self.sound);
-        self.place(packet, arrived);
-    }
-
-    /// Takes the audio of a lost packet, which the payload of this one repeats in Opus.
-    pub(crate) fn receive_fec(&mut self, packet: &Packet<'_>, arrived: Instant) {
-        self.decoder.decode_fec(packet.payload, &mut self.sound);
-        self.place(packet, arrived);
-    }
-
-    /// Nobody speaks at the far end: makes the noise of this background for a moment ahead. It fades in
-    /// behind the last packet, and the next one overwrites it.
-    pub(crate) fn fill_comfort_noise(&mut self, background: NoiseParams, now: Instant) {
-        let ring = &self.ring;
-        let (now, end) = (ring.position_at(now), ring.end());
-        let fade_from = if self.noise.is_some() {
-            end
-        } else {
-            end - TAIL
-        };
-        let noise = self
-            .noise
-            .get_or_insert_with(|| NoiseGenerator::new(background));
-        noise.set_params(background);
-        let from = fade_from.max(now - TAKEN_LATE);
-        let until = end.max(now + NOISE_AHEAD);
-        ring.pad_to(from);
-        let samples = (from..until).zip(noise).map(|(at, noise)| {
-            if at >= end {
-                return noise;
+    /// Decodes the held packets that are in order or due.
+    pub(crate) fn release(&mut self, now: Instant) {
+        while let Some(deadline) = self.deadline()
+            && let Some(held) = self.reorder.pop(deadline <= now)
+        {
+            for received in held.packets() {
+                self.decode(&received, held.arrival);
             }
-            let before = i32::from(ring.sample(at));
-            let gain = i32::try_from(at - fade_from).unwrap_or(0);
-            limit_sample(before + i32::from(noise) * gain / TAIL as i32)
-        });
-        ring.write(from, samples);
-        ring.set_end(until);
+        }
     }
 
-    fn place(&mut self, packet: &Packet<'_>, arrived: Instant) {
+    pub(crate) fn fill_comfort_noise(&mut self, background: NoiseParams, now: Instant) {
+        self.writer.fill_comfort_noise(background, now);
+    }
+
+    fn adapt_to_late(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival) {
+        if let (Some(stream), ReceivedPacket::Audio(_, packet)) = (&mut self.stream, received) {
+            let now = self.writer.ring.position_at(arrival.at);
+            let early = stream.position_of(packet) - now;
+            // A straggler must not push the punctual packets beyond `EARLY_MAX`.
+            if stream.next - now + SPARE - early < EARLY_MAX {
+                stream.judge(early, now);
+            }
+        }
+    }
+
+    fn decode(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival) {
+        if arrival.was_sent_before(self.since) {
+            return;
+        }
+        if let ReceivedPacket::Pause(packet) = received {
+            self.fill_comfort_noise(NoiseParams::parse(packet.payload), arrival.at);
+        } else if let Some(packet) = received.decode(&mut self.decoder, &mut self.sound)
+            && !received.is_dtmf()
+        {
+            self.place(packet, arrival);
+        }
+    }
+
+    fn place(&mut self, packet: &Packet<'_>, arrival: Arrival) {
         let sound = self.sound.as_slice();
         let length = i64::try_from(sound.len()).unwrap_or(0);
-        if length == 0 {
-            return;
-        }
-        let now = self.ring.position_at(arrived);
-        let ssrc = self.stream.as_ref().map(|stream| stream.ssrc);
-        if ssrc != Some(packet.ssrc) {
-            self.stream = None;
-        }
-        let stream = self.stream.get_or_insert_with(|| Stream::new(packet, now));
-        let ahead = i64::from(packet.timestamp.wrapping_sub(stream.timestamp) as i32);
-        let mut at = stream.next + ahead;
-        if (-OVERTAKEN_MAX..0).contains(&ahead) {
-            // A packet that was overtaken fills the gap it left. A doubled one finds none.
-            if stream.gap.start <= at && at + length <= stream.gap.end {
-                self.ring.write(at, stretch(sound, sound.len()));
-            }
-            return;
-        }
+        let now = self.writer.ring.position_at(arrival.at);
+        let restarted = || Stream::new(arrival.stream, packet, now);
+        self.stream.take_if(|stream| stream.id != arrival.stream);
+        let stream = self.stream.get_or_insert_with(restarted);
+        let mut at = stream.position_of(packet);
         // If only a part is late, the rest is still of use.
         if !(-length / 2..=EARLY_MAX).contains(&(at - now)) {
-            *stream = Stream::new(packet, now);
+            *stream = restarted();
             at = stream.next;
-        }
-        if at > stream.next {
-            stream.gap = stream.next..at;
         }
         stream.judge(at - now, now);
         let share = length / QUIET_SHARE;
         let most = if is_quiet(sound) { share } else { share.min(1) };
         let length = length + stream.change(most);
-        self.noise = None;
         stream.timestamp = packet.timestamp.wrapping_add(sound.len() as u32);
         stream.next = at + length;
-        let wanted = usize::try_from(length).unwrap_or(0);
-        write(&self.ring, at, stretch(sound, wanted));
-        write_tail(&self.ring, at + length);
+        self.writer.write(at, sound, length);
+        self.writer.conceal();
     }
 }
 
 impl Stream {
-    fn new(packet: &Packet<'_>, now: i64) -> Self {
+    fn new(id: u32, packet: &Packet<'_>, now: i64) -> Self {
         Self {
-            ssrc: packet.ssrc,
+            id,
             timestamp: packet.timestamp,
             next: now + SPARE,
-            gap: 0..0,
             owed: 0,
             least: i64::MAX,
             window_end: now + WINDOW,
         }
+    }
+
+    fn position_of(&self, packet: &Packet<'_>) -> i64 {
+        self.next + i64::from(packet.timestamp.wrapping_sub(self.timestamp).cast_signed())
     }
 
     /// Decides how the delay is to change, now that a packet came so long before it is due.
@@ -228,80 +193,24 @@ impl Stream {
     }
 }
 
-/// Writes the sound of a packet. If it does not follow the sound before it, it fades in from what
-/// is there.
-fn write(ring: &AudioRing, at: i64, sound: impl Iterator<Item = i16>) {
-    let follows = ring.end() == at + TAIL;
-    let fade = if follows { 0 } else { FADE_IN };
-    ring.pad_to(at + fade);
-    let samples = (0..).zip(sound).map(|(n, sample)| {
-        if n >= fade {
-            return sample;
-        }
-        let before = i64::from(ring.sample(at + n));
-        ((before * (fade - n) + i64::from(sample) * n) / fade) as i16
-    });
-    ring.write(at, samples);
-}
-
-/// Writes behind the last packet the sound that is taken if no other comes.
-fn write_tail(ring: &AudioRing, end: i64) {
-    let mut past = [0; PAST];
-    for (back, sample) in (1..).zip(past.iter_mut().rev()) {
-        *sample = ring.sample(end - back);
-    }
-    let last = &past[PAST - period_of(&past)..];
-    let tail = (0..TAIL).zip(last.iter().cycle()).map(|(n, sample)| {
-        let full = TAIL - TAIL_FULL;
-        let gain = (TAIL - n).min(full);
-        (i64::from(*sample) * gain / full) as i16
-    });
-    ring.write(end, tail);
-    ring.set_end(end + TAIL);
-}
-
-/// The distance at which the last samples are most like earlier ones.
-fn period_of(past: &[i16; PAST]) -> usize {
-    let last = &past[PAST - COMPARED..];
-    let difference = |period: &usize| -> u32 {
-        let earlier = &past[PAST - COMPARED - *period..];
-        let pairs = last.iter().zip(earlier);
-        pairs.map(|(a, b)| u32::from(a.abs_diff(*b))).sum()
-    };
-    let periods = PERIOD_MIN..=PERIOD_MAX;
-    periods.min_by_key(difference).unwrap_or(PERIOD_MIN)
-}
-
-/// The sound of a packet in so many samples, a few more or less than it has.
-fn stretch(sound: &[i16], wanted: usize) -> impl Iterator<Item = i16> {
-    // Places within the packet have sixteen bits behind the point.
-    let step = (sound.len() << 16) / wanted.max(1);
-    let sample = move |at: usize| {
-        let sample = sound.get(at).or(sound.last());
-        sample.map_or(0, |sample| i32::from(*sample))
-    };
-    (0..wanted).map(move |n| {
-        let at = n * step;
-        let (before, after) = (sample(at >> 16), sample((at >> 16) + 1));
-        let part = i32::from((at >> 8) as u8);
-        // Between two samples, so the cast cannot cut.
-        (before + (((after - before) * part) >> 8)) as i16
-    })
-}
-
-fn is_quiet(sound: &[i16]) -> bool {
-    sound.iter().all(|sample| sample.unsigned_abs() <= QUIET)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::g711::{self, Law};
     use std::f64::consts::TAU;
-    use std::time::Duration;
 
     /// Microseconds from one packet of 20 ms to the next.
     const FRAME: u64 = 20_000;
+
+    fn receive(buffer: &mut JitterBuffer, packet: Packet<'_>, step: i32, at: Instant) {
+        let arrival = Arrival {
+            at,
+            sent: at,
+            stream: 1,
+            step,
+        };
+        buffer.receive(&ReceivedPacket::Audio(Codec::Pcma, packet), arrival);
+    }
 
     /// A source sends a tone of 400 Hz in `count` packets of `ms` milliseconds. Packet n arrives
     /// after `arrives(n)` microseconds, or never. Returns the sound that a listener receives, and
@@ -320,6 +229,7 @@ mod tests {
         arrivals.sort_unstable();
         let mut arrivals = arrivals.into_iter().peekable();
         let (mut sound, mut early) = (Vec::new(), Vec::new());
+        let mut highest = -1;
         for frame in 1..=count * ms / 20 {
             while let Some((at, n)) = arrivals.next_if(|(at, _)| *at <= frame * FRAME) {
                 let packet = Packet {
@@ -331,11 +241,13 @@ mod tests {
                     payload: &payload,
                 };
                 let arrived = start + Duration::from_micros(at);
-                buffer.receive(Codec::Pcma, &packet, arrived);
+                receive(&mut buffer, packet, n as i32 - highest, arrived);
+                highest = highest.max(n as i32);
                 let end = buffer.stream.as_ref().map_or(0, |stream| stream.next);
                 let length = i64::try_from(payload.len()).expect("short");
                 early.push(end - length - ring.position_at(arrived));
             }
+            buffer.release(start + Duration::from_micros(frame * FRAME));
             let mut sums = [0; 160];
             ring.add_to(&mut sums, start + Duration::from_micros(frame * FRAME));
             sound.extend(sums.map(|sum| sum as i16));
@@ -375,9 +287,12 @@ mod tests {
             10 => Some(11 * FRAME + 1_000),
             _ => Some(n * FRAME),
         });
-        let places = differences(&whole, &sound);
-        // The packet that came first faded in from the sound that covers a loss.
-        assert!(places.len() <= 32, "{places:?}");
+        // Afterwards the delay grows, which shifts the tone.
+        assert_eq!(whole[..1_840], sound[..1_840]);
+        let peaks = sound[1_840..]
+            .chunks(20)
+            .filter_map(|period| period.iter().max());
+        assert!(peaks.min() > Some(&7_000), "concealment fades out");
     }
 
     #[test]
@@ -418,7 +333,7 @@ mod tests {
                     ssrc: 1,
                     payload: &payload,
                 };
-                buffer.receive(Codec::Pcma, &packet, now);
+                receive(&mut buffer, packet, 1, now);
             }
             let mut sums = [0; 160];
             ring.add_to(&mut sums, now);

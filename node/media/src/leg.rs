@@ -1,10 +1,11 @@
 //! Everything about one leg, owned by one worker: audio received, audio sent, figures.
 //!
-//! The leg decides; the worker moves bytes. Nothing here waits, or allocates memory for a packet.
+//! The leg decides; the worker moves bytes. Nothing here waits, or allocates memory for a packet that is in order.
 
 mod amd;
 mod browser;
 mod credit;
+mod delivery;
 mod fax;
 mod in_kernel;
 mod keys;
@@ -38,17 +39,20 @@ use crate::jitter::JitterBuffer;
 use crate::latching::{LatchVerdict, RtpLatch};
 use crate::limits;
 use crate::mix::Mix;
-use crate::noise::{NoiseGenerator, NoiseParams};
+use crate::noise::NoiseGenerator;
 use crate::outgoing::{OutgoingStream, RelayedPacket, RtpPosition};
 use crate::player::Player;
 use crate::ports::PortLease;
 use crate::receive::ReceptionStats;
 use crate::received::ReceivedPacket;
+use crate::reorder::ReorderBuffer;
 use crate::rtcp::{NtpClock, RemoteReports};
 use crate::rtp::{Header, Packet};
 use crate::socket::{RtpSockets, SendBatch};
 use crate::srtp::SrtpSession;
 use crate::stream::Duplex;
+use crate::track::Track;
+use crate::transit::TransitClock;
 use crate::types::{Codec, DtmfTransport, LegKey, LegMedia};
 use crate::webrtc::WebRtcTransport;
 use crate::worker::LegEventSink;
@@ -83,6 +87,10 @@ pub(crate) struct Leg {
     pub(crate) mix: Option<Mix>,
     /// Keeps the far end's audio for mixes, while there are any with this leg as a source.
     jitter: Option<Box<JitterBuffer>>,
+    /// One for each recording of this leg.
+    tracks: Vec<Track>,
+    /// Orders the packets that are transcoded for the peer.
+    reorder: ReorderBuffer,
     pauses: DtxTracker,
     /// The noise that this leg is sent while the far end that it hears makes a pause.
     noise: Option<NoiseGenerator>,
@@ -103,9 +111,11 @@ pub(crate) struct Leg {
     clock: RtpClock,
     continuity: Continuity,
     reception: ReceptionStats,
-    /// The packet before the last one has not come.
-    misses_one: bool,
-    /// Packets that waited too long to be relayed. For the other phone they are lost, not withheld.
+    transit: TransitClock,
+    /// The sequence step of the last packet, and the network delay of the last audio.
+    step: i32,
+    delay: Duration,
+    /// Packets that were too late to be relayed. For the other phone they are lost, not withheld.
     pub(crate) stale_dropped: u64,
     outgoing: OutgoingStream,
     /// Encrypts all that is sent, and opens all that comes.
@@ -156,6 +166,8 @@ impl Leg {
             relayed_from: None,
             mix: None,
             jitter: None,
+            tracks: Vec::new(),
+            reorder: ReorderBuffer::new(limits::REORDER_LIVE),
             pauses: DtxTracker::default(),
             noise: None,
             due: None,
@@ -168,7 +180,9 @@ impl Leg {
             clock: RtpClock::default(),
             continuity: Continuity::default(),
             reception: ReceptionStats::default(),
-            misses_one: false,
+            transit: TransitClock::default(),
+            step: 1,
+            delay: Duration::ZERO,
             stale_dropped: 0,
             outgoing: new_stream(),
             srtp: None,
@@ -279,52 +293,6 @@ impl Leg {
         self.active() || self.noise.is_some() || self.modem.is_some() || self.stream.is_some()
     }
 
-    /// Makes this leg a source of mixes. If it is one already, its present buffer stays.
-    pub(crate) fn attach_jitter_buffer(&mut self, jitter: Box<JitterBuffer>) {
-        let present = self.jitter.as_ref();
-        if !present.is_some_and(|present| present.shares_ring_with(&jitter)) {
-            self.jitter = Some(jitter);
-        }
-    }
-
-    /// Passes received audio on to the bot and the mixes with this leg as a source. Keys are not passed on,
-    /// neither as events nor as tones. `age` is how long the packet has waited for this worker,
-    /// which is no delay of the network.
-    pub(crate) fn feed_mixes(
-        &mut self,
-        received: &ReceivedPacket<'_>,
-        age: Duration,
-        now: Instant,
-    ) {
-        if let Some(stream) = &mut self.stream {
-            stream.receive(received, now);
-        }
-        let Some(jitter) = &mut self.jitter else {
-            return;
-        };
-        let arrived = now.checked_sub(age).unwrap_or(now);
-        match received {
-            ReceivedPacket::Audio(codec, packet) => jitter.receive(*codec, packet, arrived),
-            ReceivedPacket::Lost(packet) => jitter.receive_fec(packet, arrived),
-            ReceivedPacket::Pause(packet) => {
-                jitter.fill_comfort_noise(NoiseParams::parse(packet.payload), arrived)
-            }
-            ReceivedPacket::Tone(..)
-            | ReceivedPacket::Muted(..)
-            | ReceivedPacket::Event(..)
-            | ReceivedPacket::Fax(_) => {}
-        }
-    }
-
-    /// The packet before the one just received, if that was lost and this one repeats its sound.
-    pub(crate) fn fec_packet<'a>(
-        &self,
-        received: &ReceivedPacket<'a>,
-    ) -> Option<ReceivedPacket<'a>> {
-        let lost = self.misses_one.then(|| received.fec_packet());
-        lost.flatten()
-    }
-
     /// Judges a datagram that came to the RTP port. Returns the packet to relay to the bridged
     /// leg, if any.
     pub(crate) fn receive<'a>(
@@ -374,7 +342,8 @@ impl Leg {
         if event && self.receive_dtmf_event(&mut packet, timestamp, now, sink) {
             return None;
         }
-        self.run_amd(codec.map(|codec| (codec, packet.payload)), now, sink);
+        let in_order = codec.filter(|_| self.step > 0);
+        self.run_amd(in_order.map(|codec| (codec, packet.payload)), now, sink);
         let tone = codec.map(|codec| self.detect_inband_dtmf(codec, &packet, now, sink));
         if !media.receive {
             return None;
@@ -431,7 +400,10 @@ impl Leg {
         if self.continuity.detect_restart(packet, audio && bytes > 0) {
             self.resynchronise();
         }
-        self.misses_one = self.reception.record_packet(
+        if audio && bytes > 0 {
+            self.delay = self.transit.observe(packet.timestamp, now);
+        }
+        self.step = self.reception.record_packet(
             packet.ssrc,
             packet.sequence,
             packet.timestamp,
@@ -455,9 +427,7 @@ impl Leg {
     fn resynchronise(&mut self) {
         self.reception.restart();
         self.pauses.restart();
-        if let Some(jitter) = &mut self.jitter {
-            jitter.restart();
-        }
+        self.transit = TransitClock::default();
         if let Some(ear) = &mut self.ear {
             ear.restart();
         }
@@ -495,9 +465,9 @@ impl Leg {
 
     /// Relays to this leg's phone a packet that the leg `from` received. Nothing is sent while
     /// this leg has something of its own to send, is held, or has no known address.
-    pub(crate) fn send(
+    fn send(
         &mut self,
-        from: &Self,
+        (from, stream): (&Self, u32),
         received: &ReceivedPacket<'_>,
         now: Instant,
         rules: &LegSettings,
@@ -536,6 +506,7 @@ impl Leg {
         let samples = u32::try_from(received.sample_count()).unwrap_or(160);
         let relayed = RelayedPacket {
             audio,
+            stream,
             ..from.relayed_packet(packet, samples)
         };
         let Some(place) = self.outgoing.relay(&relayed, now) else {
@@ -749,8 +720,7 @@ impl Leg {
         clock: &NtpClock,
         sink: &mut LegEventSink,
     ) {
-        let jitter = self.jitter.take();
-        self.jitter = jitter.filter(|jitter| jitter.is_used());
+        self.maintain_buffers(now);
         self.credit.refill(now);
         self.tick_dtls(now);
         self.expire_dtmf(now, sink);

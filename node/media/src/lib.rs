@@ -22,6 +22,8 @@
 //! | `leg` | all state of a leg: `pin`, `receive`, `outgoing`, `dtmf`, `key_tone`, `player`, `rtcp` |
 //! | `received` | a packet on its way from one leg to others |
 //! | `mix`, `ring`, `jitter` | several far ends at once: their sum, the sound of each, its delay |
+//! | `reorder`, `concealment` | packet reordering and loss concealment |
+//! | `track`, `transit` | placement of recorded audio by RTP timestamp |
 //! | `noise` | comfort noise, heard while nobody speaks at a far end |
 //! | [`recorder`] | the sound of legs on two channels, in passages of 1.4 seconds |
 //! | `rtp`, `clock`, `continuity` | wire format of packets, their timestamps, and stream restarts |
@@ -41,6 +43,7 @@ pub mod clip;
 mod clock;
 mod coder;
 mod command;
+mod concealment;
 mod continuity;
 mod decode;
 mod dtmf;
@@ -69,6 +72,7 @@ mod ports;
 mod receive;
 mod received;
 pub mod recorder;
+mod reorder;
 mod resample;
 mod ring;
 mod rtcp;
@@ -80,6 +84,8 @@ pub mod srtp;
 pub mod stream;
 pub mod tone;
 mod tone_zone;
+mod track;
+mod transit;
 pub mod types;
 pub mod wav;
 pub mod webrtc;

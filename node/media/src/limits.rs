@@ -1,5 +1,6 @@
 //! Every limit of the engine in one place, with its reason and what happens when it is reached.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 /// Worker threads. More than this is a configuration mistake; `start` refuses it.
@@ -67,6 +68,22 @@ pub const DATAGRAM_MAX: usize = 1_500;
 /// Audio that has waited longer than this for its worker is dropped. After a stall the phone
 /// should hear the present, not a burst of the past.
 pub const AUDIO_AGE_MAX: Duration = Duration::from_millis(200);
+
+/// How long a transcoder waits for a missing packet. A longer wait would outlast the listener's jitter buffer.
+pub const REORDER_LIVE: RangeInclusive<Duration> = Duration::ZERO..=Duration::from_millis(80);
+
+/// The wait before anything is known about the network: one packet time.
+pub const REORDER_INITIAL: Duration = Duration::from_millis(20);
+
+/// How long a recording waits for a missing packet. Packets that are still held when it stops are lost.
+pub const REORDER_RECORDING: RangeInclusive<Duration> =
+    Duration::from_millis(100)..=Duration::from_millis(500);
+
+/// Packets held after a gap. At the limit the gap counts as loss.
+pub const REORDER_PACKETS: usize = 64;
+
+/// How long the recorder waits for a source that has stopped sending. Later audio is placed at its arrival time.
+pub const RECORDING_STALL_MAX: Duration = Duration::from_millis(1_200);
 
 /// Applies while other nodes may have taken over this node's calls. If a phone sent steadily and
 /// then nothing for this long, it probably talks to its new node, so this node stops sending to

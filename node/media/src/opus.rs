@@ -132,7 +132,13 @@ impl Decoder {
             && !sound.is_empty()
             && state.decode(packet, sound, is_lost).is_err()
         {
-            // Without a packet it guesses. If it cannot even do that, there is silence.
+            self.conceal(sound);
+        }
+    }
+
+    /// Runs the codec's packet loss concealment. If that fails, `sound` stays as it is.
+    pub(crate) fn conceal(&mut self, sound: &mut [i16]) {
+        if let Some(state) = &mut self.state {
             let _ = state.decode(&[], sound, false);
         }
     }

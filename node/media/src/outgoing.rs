@@ -334,7 +334,7 @@ impl Relay {
 }
 
 /// The time that so many samples at 8 kHz last.
-fn duration(samples: u32) -> Duration {
+pub(crate) fn duration(samples: u32) -> Duration {
     Duration::from_micros(u64::from(samples) * 125)
 }
 

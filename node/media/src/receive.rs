@@ -40,7 +40,7 @@ pub(crate) struct ReceptionReport {
 
 impl ReceptionStats {
     /// Counts a packet. Only audio packets count for the jitter, because telephone events repeat
-    /// their timestamp. True if the one before it has not come.
+    /// their timestamp. Returns its sequence number minus the highest before it; 1 for a new stream.
     pub(crate) fn record_packet(
         &mut self,
         ssrc: u32,
@@ -48,7 +48,7 @@ impl ReceptionStats {
         timestamp: u32,
         audio: bool,
         now: Instant,
-    ) -> bool {
+    ) -> i32 {
         let step = match &self.source {
             Some(source) if source.ssrc == ssrc => {
                 let low = (source.highest & 0xffff) as u16;
@@ -73,7 +73,7 @@ impl ReceptionStats {
                 });
             }
         }
-        step.is_some_and(|step| step > 1)
+        step.unwrap_or(1)
     }
 
     /// The next packet begins a new stream.

@@ -1,14 +1,55 @@
 //! Packets that a leg has accepted, on their way to other legs.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use crate::coder;
+use crate::coder::{self, Decoder};
 use crate::limits;
 use crate::rtp::Packet;
 use crate::types::Codec;
 
 /// Samples that a packet without sound stands for.
 const NO_SOUND: usize = 160;
+
+/// When and in what order a packet arrived.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Arrival {
+    pub(crate) at: Instant,
+    /// When it would have arrived without jitter.
+    pub(crate) sent: Instant,
+    /// Changes whenever the sender restarts.
+    pub(crate) stream: u32,
+    /// Its sequence number minus the highest before it: 1 in order, more after a gap.
+    pub(crate) step: i32,
+}
+
+impl Arrival {
+    /// Packets that are read in the same round as a command count as sent after it.
+    pub(crate) fn was_sent_before(&self, time: Option<Instant>) -> bool {
+        time.is_some_and(|time| self.sent + limits::TICK < time)
+    }
+}
+
+/// A copy of a packet that has to wait for an earlier one.
+#[derive(Debug)]
+pub(crate) struct OwnedPacket {
+    header: ReceivedPacket<'static>,
+    payload: Vec<u8>,
+}
+
+impl OwnedPacket {
+    pub(crate) fn new(received: &ReceivedPacket<'_>) -> Self {
+        Self {
+            header: received.with_payload(&[]),
+            payload: received
+                .packet()
+                .map_or_else(Vec::new, |packet| packet.payload.to_vec()),
+        }
+    }
+
+    pub(crate) fn as_received(&self) -> ReceivedPacket<'_> {
+        self.header.with_payload(&self.payload)
+    }
+}
 
 /// A packet to be relayed. Its timestamp is in the engine's steps.
 #[derive(Debug, Clone, Copy)]
@@ -54,6 +95,28 @@ impl<'a> ReceivedPacket<'a> {
         }
     }
 
+    /// Decodes its audio, with silence in place of DTMF. `None` if it has no audio.
+    pub(crate) fn decode(
+        &self,
+        decoder: &mut Decoder,
+        audio: &mut Vec<i16>,
+    ) -> Option<&Packet<'a>> {
+        match self {
+            Self::Audio(codec, packet) => decoder.decode(*codec, packet.payload, audio),
+            Self::Tone(codec, packet) | Self::Muted(codec, packet) => {
+                decoder.decode(*codec, packet.payload, audio);
+                audio.fill(0);
+            }
+            Self::Lost(packet) => decoder.decode_fec(packet.payload, audio),
+            Self::Pause(_) | Self::Event(..) | Self::Fax(_) => return None,
+        }
+        self.packet().filter(|_| !audio.is_empty())
+    }
+
+    pub(crate) fn is_dtmf(&self) -> bool {
+        matches!(self, Self::Tone(..) | Self::Muted(..) | Self::Event(..))
+    }
+
     pub(crate) fn is_fax(&self) -> bool {
         matches!(self, Self::Fax(_))
     }
@@ -74,5 +137,18 @@ impl<'a> ReceivedPacket<'a> {
             timestamp: packet.timestamp.wrapping_sub(samples),
             ..*packet
         }))
+    }
+
+    fn with_payload<'b>(&self, payload: &'b [u8]) -> ReceivedPacket<'b> {
+        let copy = |packet: &Packet<'_>| Packet { payload, ..*packet };
+        match self {
+            Self::Audio(codec, packet) => ReceivedPacket::Audio(*codec, copy(packet)),
+            Self::Lost(packet) => ReceivedPacket::Lost(copy(packet)),
+            Self::Tone(codec, packet) => ReceivedPacket::Tone(*codec, copy(packet)),
+            Self::Muted(codec, packet) => ReceivedPacket::Muted(*codec, copy(packet)),
+            Self::Pause(packet) => ReceivedPacket::Pause(copy(packet)),
+            Self::Event(rate, packet) => ReceivedPacket::Event(*rate, copy(packet)),
+            Self::Fax(_) => ReceivedPacket::Fax(payload),
+        }
     }
 }

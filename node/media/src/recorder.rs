@@ -1,15 +1,15 @@
 //! Records the sound of legs on two channels.
 //!
-//! A thread of its own takes the sound out of the rings of the legs (`ring`) ten times a second, so that
+//! A thread of its own takes the sound out of the tracks of the legs (`track`) ten times a second, so that
 //! no worker works or waits for it. It gives the sound on in passages of 1.4 seconds: if the node dies, less
 //! than two seconds are lost, those included that wait for late packets, and the takeover.
-//! Two legs that are recorded stay on the relay, and legs that nobody records have no ring.
+//! Two legs that are recorded stay on the relay, and legs that nobody records have no track.
 //!
 //! Samples are A-law, so each passage can be played by itself. Of phones that send G.711 nothing is
 //! lost; of those that send G.722 or Opus, only the sound above 4 kHz. Keys are not in the sound, because
-//! the rings have none.
+//! the tracks have none.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,6 +17,7 @@ use std::thread::Builder;
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, TrySendError, bounded};
+use parking_lot::Mutex;
 
 use crate::clip::Clip;
 use crate::engine::Engine;
@@ -24,7 +25,7 @@ use crate::error::MediaError;
 use crate::g711::{self, Law};
 use crate::limits;
 use crate::mix::limit_sample;
-use crate::ring::AudioRing;
+use crate::track::TrackReader;
 use crate::types::LegKey;
 
 /// Samples of a channel that are read at once, and how long they last.
@@ -34,9 +35,10 @@ const FRAME_TIME: Duration = Duration::from_millis(100);
 pub const PASSAGE_BYTES: usize = 2 * 14 * FRAME;
 /// Sound is read so long after its time, so that packets may be late.
 const SETTLED: Duration = Duration::from_millis(200);
-/// If sound was not read so long after its time, the rings no longer have it. They hold a second, of
-/// which up to 300 ms lie ahead.
-pub(crate) const KEPT: Duration = Duration::from_millis(600);
+/// A frame that is read this late, without a stalled source, shows that the process was suspended.
+const SUSPENDED: Duration = Duration::from_millis(600);
+/// While a source stalls, a chunk of this age is saved incomplete, which bounds the loss at failover.
+const UNSAVED_MAX: Duration = Duration::from_millis(1_700);
 
 /// The key of a recording; its owner chooses it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -65,6 +67,8 @@ impl RecordingChunk {
 pub struct Recorder {
     engine: Engine,
     orders: Sender<Order>,
+    /// The current tracks of each recording.
+    tracks: Arc<Mutex<HashMap<RecordingKey, HashMap<LegKey, TrackReader>>>>,
     dropped: Arc<AtomicU64>,
 }
 
@@ -86,8 +90,8 @@ impl ChunkReceiver {
     }
 }
 
-/// The rings of both channels.
-type Sources = [Vec<Arc<AudioRing>>; 2];
+/// The tracks of both channels.
+type Sources = [Vec<TrackReader>; 2];
 
 enum Order {
     /// Begin a recording behind so many samples, or go on with other sources.
@@ -128,6 +132,7 @@ impl Recorder {
         let recorder = Self {
             engine: engine.clone(),
             orders,
+            tracks: Arc::default(),
             dropped,
         };
         (recorder, ChunkReceiver { queue }, takes)
@@ -146,7 +151,19 @@ impl Recorder {
         at: u64,
         channels: [&[LegKey]; 2],
     ) -> Result<(), MediaError> {
-        let sources = self.engine.rings(channels)?;
+        let mut recordings = self.tracks.lock();
+        let tracks = recordings.entry(key).or_default();
+        let before = std::mem::take(tracks);
+        let mut sources = Sources::default();
+        for (legs, channel) in channels.into_iter().zip(&mut sources) {
+            for leg in legs.iter().collect::<BTreeSet<_>>() {
+                let known = before.get(leg).or(tracks.get(leg)).cloned();
+                if let Some(track) = self.engine.attach_track(*leg, known)? {
+                    channel.push(track.clone());
+                    tracks.insert(*leg, track);
+                }
+            }
+        }
         let order = Order::Record(key, at, sources);
         self.orders.send(order).map_err(|_| MediaError::Stopped)
     }
@@ -159,6 +176,7 @@ impl Recorder {
 
     /// Ends a recording. Its last passage follows at once. Does nothing if it does not run.
     pub fn stop(&self, key: RecordingKey) {
+        self.tracks.lock().remove(&key);
         // Without the thread nothing runs.
         let _ = self.orders.send(Order::Stop(key));
     }
@@ -266,6 +284,8 @@ struct Take {
     overlay: Option<(Arc<Clip>, usize)>,
     /// When the next frame ends.
     due: Instant,
+    /// That frame waits for a stalled source.
+    is_waiting: bool,
     /// Samples before those in `sound`.
     at: u64,
     /// The passage that is being made.
@@ -279,15 +299,18 @@ impl Take {
             sources,
             overlay: None,
             due: now + FRAME_TIME,
+            is_waiting: false,
             at,
             sound: Vec::new(),
         }
     }
 
-    /// Reads the frames that ended at least this long ago.
+    /// Reads the frames that ended at least this long ago. With zero, it waits for no stalled source either, so
+    /// nothing that arrives after a pause has begun is recorded.
     fn read(&mut self, now: Instant, settled: Duration, outlet: &Outlet) {
         let behind = now.saturating_duration_since(self.due);
-        if behind >= KEPT {
+        let waited = limits::RECORDING_STALL_MAX * u32::from(std::mem::take(&mut self.is_waiting));
+        if behind >= SUSPENDED + waited {
             // The process stood still. A gap says more than silence.
             self.give(outlet);
             let missed = behind.as_millis() / FRAME_TIME.as_millis();
@@ -296,6 +319,15 @@ impl Take {
             self.at += u64::from(missed) * FRAME as u64;
         }
         while self.due + settled <= now {
+            let mut tracks = self.sources.iter().flatten();
+            if !settled.is_zero() && tracks.any(|track| track.is_stalled(self.due, now)) {
+                self.is_waiting = true;
+                let frames = u32::try_from(self.sound.len() / (2 * FRAME)).unwrap_or(0);
+                if now + FRAME_TIME * (frames + 1) >= self.due + UNSAVED_MAX {
+                    self.give(outlet);
+                }
+                return;
+            }
             let [first, second] = self.sources.each_ref();
             let (mut first, second) = (frame(first, self.due), frame(second, self.due));
             if let Some((clip, next)) = &mut self.overlay {
@@ -336,7 +368,7 @@ impl Take {
 }
 
 /// The sum of these sources in the frame that ends then.
-fn frame(sources: &[Arc<AudioRing>], end: Instant) -> [u8; FRAME] {
+fn frame(sources: &[TrackReader], end: Instant) -> [u8; FRAME] {
     let mut sums = [0; FRAME];
     for source in sources {
         source.add_to(&mut sums, end);
@@ -349,11 +381,12 @@ mod tests {
     use super::*;
 
     /// A source that has one value from `start` on, for 900 ms.
-    fn source(start: Instant, value: i16) -> Arc<AudioRing> {
-        let ring = AudioRing::new(start);
+    fn source(start: Instant, value: i16) -> TrackReader {
+        let track = TrackReader::new(start);
+        let ring = &track.ring;
         ring.write(0, std::iter::repeat_n(value, 7_200));
         ring.set_end(7_200);
-        Arc::new(ring)
+        track
     }
 
     fn outlet() -> (Outlet, Receiver<RecordingChunk>) {

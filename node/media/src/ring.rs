@@ -1,4 +1,4 @@
-//! The sound of one source, for all mixes that contain it: the last second, as samples at 8 kHz.
+//! The sound of one source, for its mixes or a recording: the last seconds, as samples at 8 kHz.
 //! Each sample lies at the place of the time when it is due.
 //!
 //! The worker of the source writes. The workers of the legs that receive it read, and take nothing
@@ -7,29 +7,33 @@
 //! while its time is being read, a reader gets only a part of it.
 
 use std::sync::atomic::{AtomicI16, AtomicI64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use crate::clip::SAMPLE_RATE;
 
-/// Samples in a ring. The writer is less than half of it ahead of the present, and a late reader is
+/// Samples in a ring for mixes. The writer is less than half of it ahead of the present, and a late reader is
 /// less than half of it behind.
 const LENGTH: usize = 8_192;
-const _: () = assert!(LENGTH.is_power_of_two());
 
 /// The sound of one source.
 pub(crate) struct AudioRing {
     /// The time of place 0.
     start: Instant,
-    samples: Box<[AtomicI16; LENGTH]>,
+    samples: Box<[AtomicI16]>,
     /// From this place on there is silence.
     end: AtomicI64,
 }
 
 impl AudioRing {
     pub(crate) fn new(start: Instant) -> Self {
+        Self::with_length(start, LENGTH)
+    }
+
+    pub(crate) fn with_length(start: Instant, length: usize) -> Self {
+        assert!(length.is_power_of_two());
         Self {
             start,
-            samples: Box::new([const { AtomicI16::new(0) }; LENGTH]),
+            samples: (0..length).map(|_| AtomicI16::new(0)).collect(),
             end: AtomicI64::new(0),
         }
     }
@@ -40,19 +44,25 @@ impl AudioRing {
         i64::try_from(since * u128::from(SAMPLE_RATE) / 1_000_000_000).unwrap_or(0)
     }
 
+    /// The inverse of [`AudioRing::position_at`].
+    pub(crate) fn time_at(&self, position: i64) -> Instant {
+        self.start + Duration::from_secs(u64::try_from(position).unwrap_or(0)) / SAMPLE_RATE
+    }
+
     /// Adds to `sum` the sound of as many samples as it has, up to a time.
     pub(crate) fn add_to(&self, sum: &mut [i32], until: Instant) {
         let until = self.position_at(until);
         let from = until - i64::try_from(sum.len()).unwrap_or(0);
         let until = until.min(self.end.load(Ordering::Acquire));
+        let cells = &*self.samples;
         for (place, all) in (from..until).zip(sum) {
-            *all = all.saturating_add(i32::from(self.sample(place)));
+            *all = all.saturating_add(i32::from(cell(cells, place).load(Ordering::Relaxed)));
         }
     }
 
     /// The sample at a place before the end.
     pub(crate) fn sample(&self, place: i64) -> i16 {
-        self.cell(place).load(Ordering::Relaxed)
+        cell(&self.samples, place).load(Ordering::Relaxed)
     }
 
     /// The end of the sound. Only the writer needs it.
@@ -62,17 +72,18 @@ impl AudioRing {
 
     /// Writes samples from a place on. Those behind the end are not heard before [`AudioRing::set_end`].
     pub(crate) fn write(&self, from: i64, samples: impl Iterator<Item = i16>) {
+        let cells = &*self.samples;
         for (place, sample) in (from..).zip(samples) {
-            self.cell(place).store(sample, Ordering::Relaxed);
+            cell(cells, place).store(sample, Ordering::Relaxed);
         }
     }
 
     /// Writes silence from the end up to a place, if that lies behind the end.
     pub(crate) fn pad_to(&self, place: i64) {
         // A longer silence would overwrite itself.
-        let room = i64::try_from(LENGTH).unwrap_or(0);
+        let room = i64::try_from(self.samples.len()).unwrap_or(0);
         for silent in self.end().max(place - room)..place {
-            self.cell(silent).store(0, Ordering::Relaxed);
+            cell(&self.samples, silent).store(0, Ordering::Relaxed);
         }
     }
 
@@ -80,9 +91,9 @@ impl AudioRing {
     pub(crate) fn set_end(&self, place: i64) {
         self.end.store(place, Ordering::Release);
     }
+}
 
-    fn cell(&self, place: i64) -> &AtomicI16 {
-        // The length is a power of two, so this is the remainder, also of a negative place.
-        &self.samples[place as usize & (LENGTH - 1)]
-    }
+fn cell(cells: &[AtomicI16], place: i64) -> &AtomicI16 {
+    // The length is a power of two, so this is the remainder, also of a negative place.
+    &cells[place as usize & (cells.len() - 1)]
 }

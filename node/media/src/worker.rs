@@ -4,8 +4,9 @@
 //! bounded backlog behind it. A panic ends the round, not the thread.
 
 mod lanes;
+mod reordering;
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -197,6 +198,8 @@ pub(crate) struct Worker {
     free: Vec<usize>,
     slots: HashMap<LegKey, usize>,
     schedule: TimerWheel,
+    /// Reordering deadlines with their slots. An outdated entry is harmless.
+    reordering: BTreeSet<(Instant, usize)>,
     /// The leg whose tick is being handled.
     ticking: Option<usize>,
     clock: NtpClock,
@@ -254,6 +257,7 @@ impl Worker {
             free: Vec::new(),
             slots: HashMap::new(),
             schedule: TimerWheel::new(now),
+            reordering: BTreeSet::new(),
             ticking: None,
             clock: NtpClock::new(),
             next_slow: now + limits::SLOW_ROUND,
@@ -337,6 +341,7 @@ impl Worker {
                 None => {}
             }
         }
+        self.release_reordered(now);
         self.run_ticks(now);
         if now >= self.next_slow {
             self.next_slow = now + limits::SLOW_ROUND;
@@ -380,7 +385,10 @@ impl Worker {
         let slow = if is_idle {
             limits::IDLE_MAX
         } else {
-            self.next_slow.saturating_duration_since(now)
+            let first = self.reordering.first();
+            first
+                .map_or(self.next_slow, |(at, _)| self.next_slow.min(*at))
+                .saturating_duration_since(now)
         };
         self.schedule
             .until_next_tick(now)
@@ -402,6 +410,7 @@ impl Worker {
             };
             let (count, peer) = (self.receive.receive(&leg.sockets.rtp), leg.peer);
             self.relay(slot, count, now);
+            self.schedule_release(slot);
             if let Some(peer) = peer {
                 // A pause may have begun, for which noise is sent.
                 self.schedule_slot(peer, now);
@@ -438,15 +447,13 @@ impl Worker {
                 else {
                     continue;
                 };
+                leg.feed_listeners(&received, age, now);
                 // Its digits were taken above. As audio it is too old to be relayed.
                 if received.is_stale(age) {
                     leg.stale_dropped += 1;
                     sink.tally.stale_dropped += 1;
                 } else {
-                    for one in leg.fec_packet(&received).iter().chain([&received]) {
-                        leg.feed_mixes(one, age, now);
-                        other.send(leg, one, now, rules, send, sink);
-                    }
+                    leg.relay_to(other, &received, now, rules, send, sink);
                     last = OffloadPacket::from_received(&received);
                 }
             }
@@ -464,13 +471,7 @@ impl Worker {
                 let received = leg.receive(bytes, source, came(age), rules, clock, sink);
                 if let Some(received) = &received {
                     leg.feed_modem(received);
-                }
-                if let Some(received) = received
-                    && !received.is_stale(age)
-                {
-                    for one in leg.fec_packet(&received).iter().chain([&received]) {
-                        leg.feed_mixes(one, age, now);
-                    }
+                    leg.feed_listeners(received, age, now);
                 }
             }
         }
@@ -521,8 +522,9 @@ impl Worker {
                 self.on(key, |leg, _| leg.restore_rollovers(rollovers))
             }
             Command::KeepAudio(key, jitter) => {
-                self.on(key, |leg, _| leg.attach_jitter_buffer(jitter))
+                self.on(key, |leg, _| leg.attach_jitter_buffer(jitter, now))
             }
+            Command::Record(key, track) => self.on(key, |leg, _| leg.attach_track(*track, now)),
             Command::Play(key, playback) => {
                 self.on(key, |leg, sink| leg.play(Player::new(playback), sink));
                 self.schedule_leg(key, now);
@@ -601,6 +603,7 @@ impl Worker {
             return;
         }
         self.schedule_leg(key, now);
+        self.schedule_release(slot);
     }
 
     fn take(&mut self, slot: usize) -> Option<Box<Leg>> {
@@ -670,7 +673,7 @@ impl Worker {
         if let Some(from) = leg.relayed_from.take()
             && let Some(Some(other)) = self.legs.get_mut(from)
         {
-            other.peer = None;
+            other.end_relay();
         }
     }
 

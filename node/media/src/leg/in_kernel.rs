@@ -183,7 +183,7 @@ impl Leg {
     pub(super) fn relayed_packet(&self, packet: &Packet<'_>, samples: u32) -> RelayedPacket {
         RelayedPacket {
             from: self.key,
-            count: self.figures.packets_received - self.stale_dropped,
+            count: self.figures.packets_received - self.stale_dropped - self.reorder.len() as u64,
             stream: self.continuity.stream_id(),
             sequence: packet.sequence,
             timestamp: packet.timestamp,
@@ -201,7 +201,10 @@ impl Leg {
     /// True if nobody else needs this leg's sound, and the phone of `to` is to hear it as it comes.
     fn may_leave_to_kernel(&self, to: &Self, now: Instant, rules: &LegSettings) -> bool {
         let is_clear = |leg: &Self| leg.srtp.is_none() && leg.link.is_none();
-        let is_needed = self.jitter.is_some() || self.ear.is_some() || self.ringing.is_some();
+        let is_needed = self.jitter.is_some()
+            || !self.tracks.is_empty()
+            || self.ear.is_some()
+            || self.ringing.is_some();
         let hears = to.media.is_some_and(|media| media.send && !media.fax);
         rules.kernel.is_some()
             && is_clear(self)

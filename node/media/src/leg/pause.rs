@@ -166,6 +166,9 @@ impl Leg {
         if let Some(jitter) = &mut self.jitter {
             jitter.fill_comfort_noise(background, now);
         }
+        for track in &mut self.tracks {
+            track.writer.fill_comfort_noise(background, now);
+        }
         Some(background)
     }
 

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use super::{Emit, FRAME, FRAME_TIME, Frame, Output, SILENCE};
 use crate::coder::Decoder;
 use crate::g711::{self, Law};
-use crate::received::ReceivedPacket;
+use crate::received::{OwnedPacket, ReceivedPacket};
 use crate::types::Codec;
 
 /// How long after its predecessor a missing packet is awaited, and how many packets may overtake it.
@@ -22,7 +22,7 @@ pub(super) struct Capture {
     /// The timestamp of the next sample; `None` in a pause.
     expected: Option<u32>,
     /// Packets behind a gap, with their timestamps.
-    held: Vec<(u32, Vec<i16>)>,
+    held: Vec<(u32, OwnedPacket)>,
     /// The time up to which audio was delivered.
     position: Instant,
     frame: Frame,
@@ -51,26 +51,18 @@ impl Capture {
         if offset < 0 && !restarts {
             return;
         }
-        match received {
-            ReceivedPacket::Audio(codec, _) => {
-                self.decoder
-                    .decode(*codec, packet.payload, &mut self.samples)
-            }
-            ReceivedPacket::Tone(codec, _) | ReceivedPacket::Muted(codec, _) => {
-                self.decoder
-                    .decode(*codec, packet.payload, &mut self.samples);
-                self.samples.fill(0);
-            }
-            ReceivedPacket::Lost(_) => self.decoder.decode_fec(packet.payload, &mut self.samples),
-            ReceivedPacket::Pause(_) | ReceivedPacket::Event(..) | ReceivedPacket::Fax(_) => return,
+        if matches!(
+            received,
+            ReceivedPacket::Pause(_) | ReceivedPacket::Event(..)
+        ) {
+            return;
         }
         if offset > 0 && !restarts {
-            self.held.push((packet.timestamp, self.samples.clone()));
+            self.held
+                .push((packet.timestamp, OwnedPacket::new(received)));
         } else {
             self.release(restarts, now, emit);
-            let samples = std::mem::take(&mut self.samples);
-            self.deliver(packet.timestamp, &samples, now, emit);
-            self.samples = samples;
+            self.deliver(received, now, emit);
         }
         self.release(self.held.len() > REORDER_PACKETS, now, emit);
     }
@@ -103,19 +95,25 @@ impl Capture {
             else {
                 return;
             };
-            let (timestamp, samples) = self.held.swap_remove(index);
+            let (_, packet) = self.held.swap_remove(index);
             // A negative offset is a duplicate.
             if let Ok(gap) = usize::try_from(offset) {
                 self.write(std::iter::repeat_n(0, gap), emit);
-                self.deliver(timestamp, &samples, now, emit);
+                self.deliver(&packet.as_received(), now, emit);
             }
         }
     }
 
-    fn deliver(&mut self, timestamp: u32, samples: &[i16], now: Instant, emit: &mut Emit) {
-        self.expected = Some(timestamp.wrapping_add(u32::try_from(samples.len()).unwrap_or(0)));
+    fn deliver(&mut self, received: &ReceivedPacket<'_>, now: Instant, emit: &mut Emit) {
+        let mut samples = std::mem::take(&mut self.samples);
+        received.decode(&mut self.decoder, &mut samples);
+        let length = u32::try_from(samples.len()).unwrap_or(0);
+        self.expected = received
+            .packet()
+            .map(|packet| packet.timestamp.wrapping_add(length));
         self.position = now;
         self.write(samples.iter().copied(), emit);
+        self.samples = samples;
     }
 
     fn write(&mut self, samples: impl Iterator<Item = i16>, emit: &mut Emit) {

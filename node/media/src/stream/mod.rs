@@ -1,7 +1,7 @@
 //! Call audio for voice bots and listen-only streams, as µ-law at 8 kHz whatever the leg's codec.
 //!
 //! A bot's audio bypasses the jitter buffer, whose delay would add to every turn. A [`Tap`] reads the same rings as the
-//! recorder. A worker never waits for either.
+//! mixer. A worker never waits for either.
 
 mod capture;
 mod playout;

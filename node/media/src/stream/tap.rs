@@ -8,9 +8,11 @@ use crate::engine::Engine;
 use crate::error::MediaError;
 use crate::g711::{self, Law};
 use crate::mix::limit_sample;
-use crate::recorder::KEPT;
 use crate::ring::AudioRing;
 use crate::types::LegKey;
+
+/// How long a ring keeps audio. It holds a second, of which up to 300 ms lie ahead.
+const KEPT: Duration = Duration::from_millis(600);
 
 /// The sources of each channel, with the time from which each may be heard. The default is silent.
 #[derive(Default)]

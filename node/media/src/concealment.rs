@@ -1,0 +1,165 @@
+//! Writes decoded audio into a ring, with packet loss concealment (PLC), comfort noise and time stretching.
+//!
+//! PLC repeats the last pitch period and fades it out. Audio that arrives after all overwrites it. Lengths are samples.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use crate::mix::limit_sample;
+use crate::noise::{NoiseGenerator, NoiseParams};
+use crate::ring::AudioRing;
+
+/// Largest sample of a quiet packet.
+const QUIET: u16 = 400;
+/// Sound that does not follow the sound before it fades in (4 ms).
+const FADE_IN: i64 = 32;
+/// Length of the sound behind the last packet (40 ms), and of its first part, which is not faded.
+const TAIL: i64 = 320;
+const TAIL_FULL: i64 = 80;
+/// In a pause there is noise for so long ahead (100 ms): more follows every 50 ms.
+const NOISE_AHEAD: i64 = 800;
+/// Listeners may still take sound that is so old (200 ms): the recorder does.
+const TAKEN_LATE: i64 = 1_600;
+/// The period of a voice, or a multiple of it, from 67 to 200 Hz.
+const PERIOD_MIN: usize = 40;
+const PERIOD_MAX: usize = 120;
+/// The last samples, which are compared with earlier ones to find the period.
+const COMPARED: usize = 80;
+/// Samples needed to find it.
+const PAST: usize = PERIOD_MAX + COMPARED;
+
+/// The only writer of a ring.
+pub(crate) struct RingWriter {
+    pub(crate) ring: Arc<AudioRing>,
+    /// The end of the last packet.
+    end: Option<i64>,
+    noise: Option<NoiseGenerator>,
+}
+
+impl RingWriter {
+    pub(crate) fn new(ring: Arc<AudioRing>) -> Self {
+        Self {
+            ring,
+            end: None,
+            noise: None,
+        }
+    }
+
+    /// True while the ring has a reader.
+    pub(crate) fn is_used(&self) -> bool {
+        Arc::strong_count(&self.ring) > 1
+    }
+
+    pub(crate) fn shares_ring_with(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.ring, &other.ring)
+    }
+
+    /// Writes a packet, stretched to `length`. After a gap, it cross-fades from the concealment.
+    pub(crate) fn write(&mut self, at: i64, audio: &[i16], length: i64) {
+        let follows = self.end == Some(at);
+        let wanted = usize::try_from(length).unwrap_or(0);
+        let ring = &self.ring;
+        if follows && wanted == audio.len() {
+            ring.write(at, audio.iter().copied());
+        } else {
+            let fade = if follows { 0 } else { FADE_IN };
+            if !follows {
+                self.conceal();
+            }
+            ring.pad_to(at + fade);
+            let samples = (0..).zip(stretch(audio, wanted)).map(|(n, sample)| {
+                if n >= fade {
+                    return sample;
+                }
+                let before = i64::from(ring.sample(at + n));
+                ((before * (fade - n) + i64::from(sample) * n) / fade) as i16
+            });
+            ring.write(at, samples);
+        }
+        ring.set_end(at + length);
+        (self.end, self.noise) = (Some(at + length), None);
+    }
+
+    /// Appends concealment to the last packet, unless something follows it already.
+    pub(crate) fn conceal(&self) {
+        let ring = &self.ring;
+        let Some(end) = self.end.filter(|end| *end == ring.end()) else {
+            return;
+        };
+        let mut past = [0; PAST];
+        for (back, sample) in (1..).zip(past.iter_mut().rev()) {
+            *sample = ring.sample(end - back);
+        }
+        let last = &past[PAST - period_of(&past)..];
+        let tail = (0..TAIL).zip(last.iter().cycle()).map(|(n, sample)| {
+            let full = TAIL - TAIL_FULL;
+            let gain = (TAIL - n).min(full);
+            (i64::from(*sample) * gain / full) as i16
+        });
+        ring.write(end, tail);
+        ring.set_end(end + TAIL);
+    }
+
+    /// Nobody speaks at the far end: makes the noise of this background for a moment ahead. It fades in
+    /// behind the last packet, and the next one overwrites it.
+    pub(crate) fn fill_comfort_noise(&mut self, background: NoiseParams, now: Instant) {
+        self.conceal();
+        let ring = &self.ring;
+        let (now, end) = (ring.position_at(now), ring.end());
+        let fade_from = if self.noise.is_some() {
+            end
+        } else {
+            end - TAIL
+        };
+        let noise = self
+            .noise
+            .get_or_insert_with(|| NoiseGenerator::new(background));
+        noise.set_params(background);
+        let from = fade_from.max(now - TAKEN_LATE);
+        let until = end.max(now + NOISE_AHEAD);
+        ring.pad_to(from);
+        let samples = (from..until).zip(noise).map(|(at, noise)| {
+            if at >= end {
+                return noise;
+            }
+            let before = i32::from(ring.sample(at));
+            let gain = i32::try_from(at - fade_from).unwrap_or(0);
+            limit_sample(before + i32::from(noise) * gain / TAIL as i32)
+        });
+        ring.write(from, samples);
+        ring.set_end(until);
+    }
+}
+
+/// The distance at which the last samples are most like earlier ones.
+fn period_of(past: &[i16; PAST]) -> usize {
+    let last = &past[PAST - COMPARED..];
+    let difference = |period: &usize| -> u32 {
+        let earlier = &past[PAST - COMPARED - *period..];
+        let pairs = last.iter().zip(earlier);
+        pairs.map(|(a, b)| u32::from(a.abs_diff(*b))).sum()
+    };
+    let periods = PERIOD_MIN..=PERIOD_MAX;
+    periods.min_by_key(difference).unwrap_or(PERIOD_MIN)
+}
+
+/// The sound of a packet in so many samples, a few more or less than it has.
+fn stretch(sound: &[i16], wanted: usize) -> impl Iterator<Item = i16> {
+    // Places within the packet have sixteen bits behind the point.
+    let step = (sound.len() << 16) / wanted.max(1);
+    let sample = move |at: usize| {
+        let sample = sound.get(at).or(sound.last());
+        sample.map_or(0, |sample| i32::from(*sample))
+    };
+    (0..wanted).map(move |n| {
+        let at = n * step;
+        let (before, after) = (sample(at >> 16), sample((at >> 16) + 1));
+        let part = i32::from((at >> 8) as u8);
+        // Between two samples, so the cast cannot cut.
+        (before + (((after - before) * part) >> 8)) as i16
+    })
+}
+
+pub(crate) fn is_quiet(sound: &[i16]) -> bool {
+    sound.iter().all(|sample| sample.unsigned_abs() <= QUIET)
+}

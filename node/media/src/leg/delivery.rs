@@ -1,0 +1,169 @@
+//! Delivers a leg's packets to its consumers: recordings, mixes, a voice bot and the bridged leg.
+//!
+//! Each has its own deadline, so each reorders for itself. A relay without transcoding never holds a packet.
+
+use std::time::{Duration, Instant};
+
+use super::{Leg, LegSettings};
+use crate::jitter::JitterBuffer;
+use crate::limits;
+use crate::received::{Arrival, ReceivedPacket};
+use crate::reorder::Verdict;
+use crate::socket::SendBatch;
+use crate::track::Track;
+use crate::worker::LegEventSink;
+
+impl Leg {
+    /// Makes this leg a source of mixes. If it is one already, its present buffer stays.
+    pub(crate) fn attach_jitter_buffer(&mut self, mut jitter: Box<JitterBuffer>, now: Instant) {
+        let present = self.jitter.as_ref();
+        if !present.is_some_and(|present| present.writer.shares_ring_with(&jitter.writer)) {
+            jitter.since = Some(now);
+            self.jitter = Some(jitter);
+        }
+    }
+
+    /// Makes this leg a source of a recording, unless it is one already.
+    pub(crate) fn attach_track(&mut self, mut track: Track, now: Instant) {
+        if !self
+            .tracks
+            .iter()
+            .any(|present| present.writer.shares_ring_with(&track.writer))
+        {
+            track.since = Some(now);
+            self.tracks.push(track);
+        }
+    }
+
+    /// Passes the packet just received to recordings, mixes and the bot, none of which gets DTMF. `age` is how long it
+    /// has waited for this worker, which is no delay of the network.
+    pub(crate) fn feed_listeners(
+        &mut self,
+        received: &ReceivedPacket<'_>,
+        age: Duration,
+        now: Instant,
+    ) {
+        if self.tracks.is_empty() && self.jitter.is_none() && self.stream.is_none() {
+            return;
+        }
+        let arrival = self.arrival(age, now);
+        for track in &mut self.tracks {
+            track.receive(received, arrival);
+        }
+        if received.is_stale(age) {
+            return;
+        }
+        if let Some(jitter) = &mut self.jitter {
+            jitter.receive(received, arrival);
+        }
+        if let Some(stream) = &mut self.stream {
+            let restored = received.fec_packet().filter(|_| arrival.step > 1);
+            for packet in restored.iter().chain([received]) {
+                stream.receive(packet, now);
+            }
+        }
+    }
+
+    /// Relays the packet just received, in sequence if it is transcoded.
+    pub(crate) fn relay_to(
+        &mut self,
+        to: &mut Self,
+        received: &ReceivedPacket<'_>,
+        now: Instant,
+        rules: &LegSettings,
+        batch: &mut SendBatch,
+        sink: &mut LegEventSink,
+    ) {
+        let codec = match received {
+            ReceivedPacket::Audio(codec, _) => Some(*codec),
+            _ => self.media.map(|media| media.codec),
+        };
+        let transcodes = codec
+            .zip(to.media)
+            .is_some_and(|(codec, media)| !codec.is_relay_compatible(media.codec));
+        let verdict = if transcodes || self.reorder.len() > 0 {
+            self.reorder
+                .push(received, self.arrival(Duration::ZERO, now))
+        } else {
+            Verdict::InOrder
+        };
+        let is_event = matches!(received, ReceivedPacket::Event(..));
+        match verdict {
+            Verdict::Held => self.release_to(to, now, rules, batch, sink),
+            Verdict::Late | Verdict::Duplicate if !is_event => self.stale_dropped += 1,
+            Verdict::InOrder | Verdict::Late | Verdict::Duplicate => {
+                to.send(
+                    (self, self.continuity.stream_id()),
+                    received,
+                    now,
+                    rules,
+                    batch,
+                    sink,
+                );
+            }
+        }
+    }
+
+    /// Relays the held packets that are in order or have timed out.
+    pub(crate) fn release_to(
+        &mut self,
+        to: &mut Self,
+        now: Instant,
+        rules: &LegSettings,
+        batch: &mut SendBatch,
+        sink: &mut LegEventSink,
+    ) {
+        while let Some(held) = self.reorder.pop_due(now) {
+            // Held and restored packets come on top of a batch that may be full.
+            to.flush(batch, sink);
+            for received in held.packets() {
+                to.send(
+                    (self, held.arrival.stream),
+                    &received,
+                    now,
+                    rules,
+                    batch,
+                    sink,
+                );
+            }
+            to.flush(batch, sink);
+        }
+    }
+
+    pub(crate) fn release_to_mixes(&mut self, now: Instant) {
+        if let Some(jitter) = &mut self.jitter {
+            jitter.release(now);
+        }
+    }
+
+    /// When a live consumer next gives up on a missing packet.
+    pub(crate) fn reorder_deadline(&self) -> Option<Instant> {
+        let mixes = self.jitter.as_ref().and_then(|jitter| jitter.deadline());
+        mixes.into_iter().chain(self.reorder.deadline()).min()
+    }
+
+    /// Ends the relay from this leg. Held packets must not reach its next peer.
+    pub(crate) fn end_relay(&mut self) {
+        self.peer = None;
+        self.reorder.clear();
+    }
+
+    /// Drops buffers without a reader, and times out the gaps of recordings.
+    pub(super) fn maintain_buffers(&mut self, now: Instant) {
+        self.jitter.take_if(|jitter| !jitter.writer.is_used());
+        self.tracks.retain(|track| track.writer.is_used());
+        for track in &mut self.tracks {
+            track.release(now);
+        }
+    }
+
+    fn arrival(&self, age: Duration, now: Instant) -> Arrival {
+        let before = |time| now.checked_sub(time).unwrap_or(now);
+        Arrival {
+            at: before(age),
+            sent: before(age.min(limits::TICK) + self.delay),
+            stream: self.continuity.stream_id(),
+            step: self.step,
+        }
+    }
+}

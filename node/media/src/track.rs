@@ -1,0 +1,261 @@
+//! One leg's audio in one recording, placed by RTP timestamp.
+//!
+//! A recording has no playout deadline: the recorder waits for a stalled source, and late packets land where they were
+//! spoken. Arrival times only anchor a stream and correct clock drift. A track lives from one pause to the next, and
+//! takes nothing that was sent before it began, so masked audio has no way in. Positions and lengths are samples.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Instant;
+
+use crate::coder::Decoder;
+use crate::concealment::{RingWriter, is_quiet};
+use crate::limits;
+use crate::noise::NoiseParams;
+use crate::received::{Arrival, ReceivedPacket};
+use crate::reorder::{ReorderBuffer, Verdict};
+use crate::ring::AudioRing;
+use crate::rtp::Packet;
+use crate::types::Codec;
+
+/// Room (4 s) for the recorder's longest lag and [`AHEAD_MAX`].
+const RING_LENGTH: usize = 32_768;
+/// Audio further ahead of its arrival (2 s) is dropped: the sender is faster than real time.
+const AHEAD_MAX: i64 = 16_000;
+/// Audio is placed 30 ms after its arrival, so drift never puts it before.
+const LEAD: i64 = 240;
+/// A timestamp that is off by more than this (150 ms) has jumped.
+const JUMP: i64 = 1_200;
+/// Drift is the lag of the fastest packet in a window (2 s), and is tolerated from -40 to 25 ms.
+const WINDOW: i64 = 16_000;
+const DRIFT_TOLERATED: std::ops::RangeInclusive<i64> = -320..=200;
+/// Drift is corrected in silence, or after this many windows in speech too.
+const WINDOWS_DEFERRED: u32 = 4;
+/// The longest run of lost packets that Opus conceals itself.
+const OPUS_PLC_PACKETS: u16 = 5;
+
+/// The recorder's end of a track.
+#[derive(Clone)]
+pub(crate) struct TrackReader {
+    pub(crate) ring: Arc<AudioRing>,
+    progress: Arc<Progress>,
+}
+
+#[derive(Default)]
+struct Progress {
+    /// Where the next packet is expected; 0 if none is.
+    written: AtomicI64,
+    read: AtomicI64,
+}
+
+impl TrackReader {
+    pub(crate) fn new(start: Instant) -> Self {
+        Self {
+            ring: Arc::new(AudioRing::with_length(start, RING_LENGTH)),
+            progress: Arc::default(),
+        }
+    }
+
+    /// True if audio before `until` may still be on its way.
+    pub(crate) fn is_stalled(&self, until: Instant, now: Instant) -> bool {
+        let written = self.progress.written.load(Ordering::Acquire);
+        let end = self.ring.time_at(written);
+        written > 0 && end < until && now < end + limits::RECORDING_STALL_MAX
+    }
+
+    pub(crate) fn add_to(&self, sum: &mut [i32], until: Instant) {
+        self.progress
+            .read
+            .store(self.ring.position_at(until), Ordering::Relaxed);
+        self.ring.add_to(sum, until);
+    }
+}
+
+/// The leg's end of a track.
+pub(crate) struct Track {
+    pub(crate) writer: RingWriter,
+    /// Audio sent before this time is dropped.
+    pub(crate) since: Option<Instant>,
+    progress: Arc<Progress>,
+    reorder: ReorderBuffer,
+    decoder: Decoder,
+    audio: Vec<i16>,
+    /// The stream and timestamp that belong at `next`.
+    expected: Option<(u32, u32)>,
+    next: i64,
+    drift: Drift,
+    follows_dtmf: bool,
+}
+
+impl Track {
+    pub(crate) fn new(reader: &TrackReader) -> Self {
+        Self {
+            writer: RingWriter::new(Arc::clone(&reader.ring)),
+            since: None,
+            progress: Arc::clone(&reader.progress),
+            reorder: ReorderBuffer::new(limits::REORDER_RECORDING),
+            decoder: Decoder::new(Codec::Pcma),
+            audio: Vec::new(),
+            expected: None,
+            next: 0,
+            drift: Drift::default(),
+            follows_dtmf: false,
+        }
+    }
+
+    pub(crate) fn receive(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival) {
+        match self.reorder.push(received, arrival) {
+            Verdict::InOrder => self.decode(received, arrival),
+            Verdict::Held => self.release(arrival.at),
+            Verdict::Late | Verdict::Duplicate => {}
+        }
+    }
+
+    /// Decodes the held packets that are in order or have timed out.
+    pub(crate) fn release(&mut self, now: Instant) {
+        while let Some(held) = self.reorder.pop_due(now) {
+            for received in held.packets() {
+                if let ReceivedPacket::Lost(packet) = &received {
+                    // The first packet's FEC holds audio from before the track began.
+                    if self.expected.is_none() {
+                        continue;
+                    }
+                    self.conceal_opus(packet, held.lost - 1, held.arrival);
+                }
+                self.decode(&received, held.arrival);
+            }
+        }
+    }
+
+    /// Conceals the packets that were lost before the one that FEC restores.
+    fn conceal_opus(&mut self, restored: &Packet<'_>, count: u16, arrival: Arrival) {
+        let length = crate::opus::sample_count(restored.payload);
+        for _ in 0..count.min(OPUS_PLC_PACKETS) {
+            if let Some((_, timestamp)) = self.expected
+                && restored.timestamp.wrapping_sub(timestamp).cast_signed() >= length as i32
+            {
+                self.decoder.conceal(length, &mut self.audio);
+                self.place(
+                    &Packet {
+                        timestamp,
+                        ..*restored
+                    },
+                    arrival,
+                );
+            }
+        }
+    }
+
+    fn decode(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival) {
+        if self.expected.is_none() && arrival.was_sent_before(self.since) {
+            return;
+        }
+        // DTMF is detected in arrival order, so a reordered part of a tone is not marked as one.
+        self.follows_dtmf = received.is_dtmf() || (self.follows_dtmf && arrival.step <= 0);
+        if let ReceivedPacket::Pause(packet) = received {
+            self.writer
+                .fill_comfort_noise(NoiseParams::parse(packet.payload), arrival.at);
+            self.progress.written.store(0, Ordering::Release);
+        } else if let Some(packet) = received.decode(&mut self.decoder, &mut self.audio) {
+            if self.follows_dtmf {
+                self.audio.fill(0);
+            }
+            self.place(packet, arrival);
+        }
+    }
+
+    fn place(&mut self, packet: &Packet<'_>, arrival: Arrival) {
+        let present = self.writer.ring.position_at(arrival.at) + LEAD;
+        let mut at = self
+            .position_of(packet, arrival, present)
+            .unwrap_or_else(|| {
+                self.drift = Drift::default();
+                present.max(self.next)
+            });
+        self.expected = Some((
+            arrival.stream,
+            packet.timestamp.wrapping_add(self.audio.len() as u32),
+        ));
+        if at > present + AHEAD_MAX {
+            return;
+        }
+        self.drift.observe(present - at, present);
+        let mut length = self.audio.len() as i64;
+        match self.drift.correct(&self.audio) {
+            gap if gap > JUMP => at += gap,
+            stretch => length += stretch,
+        }
+        self.writer.write(at, &self.audio, length);
+        self.next = at + length;
+        self.progress.written.store(self.next, Ordering::Release);
+    }
+
+    /// Where a packet belongs; `None` if its timestamp is implausible or that part has been recorded.
+    fn position_of(&self, packet: &Packet<'_>, arrival: Arrival, present: i64) -> Option<i64> {
+        let at = match self.expected {
+            None => self.writer.ring.position_at(arrival.sent) + LEAD,
+            Some((stream, timestamp)) => {
+                let gap = i64::from(packet.timestamp.wrapping_sub(timestamp).cast_signed());
+                let jumps = gap < 0 || (gap > 0 && self.next + gap > present + JUMP);
+                // Some senders stop their clock between talkspurts.
+                let resumes = packet.marker && gap == 0;
+                if stream == arrival.stream && !jumps && !resumes {
+                    self.next + gap
+                } else if present - self.next < LEAD {
+                    self.next
+                } else {
+                    return None;
+                }
+            }
+        };
+        (at >= self.progress.read.load(Ordering::Relaxed)).then_some(at)
+    }
+}
+
+/// Keeps a track aligned with our clock, and so with the other channel.
+#[derive(Default)]
+struct Drift {
+    /// The end of the window, and the least lag in it.
+    window: Option<(i64, i64)>,
+    /// Samples to insert or, if negative, to remove.
+    owed: i64,
+    windows_owed: u32,
+}
+
+impl Drift {
+    fn observe(&mut self, lag: i64, now: i64) {
+        let (end, least) = self.window.get_or_insert((now + WINDOW, lag));
+        *least = lag.min(*least);
+        if now >= *end {
+            if self.owed == 0 {
+                self.windows_owed = 0;
+            }
+            if self.owed != 0 || !DRIFT_TOLERATED.contains(least) {
+                self.owed = *least;
+                self.windows_owed = self.windows_owed.saturating_add(1);
+            }
+            self.window = None;
+        }
+    }
+
+    /// The samples to insert or remove with this packet.
+    fn correct(&mut self, audio: &[i16]) -> i64 {
+        let share = match self.owed {
+            0 => return 0,
+            _ if is_quiet(audio) => 8,
+            _ if self.windows_owed > WINDOWS_DEFERRED => 160,
+            _ => return 0,
+        };
+        let most = audio.len().div_ceil(share) as i64;
+        let change = if self.owed > JUMP {
+            self.owed
+        } else {
+            self.owed.clamp(-most, most)
+        };
+        self.owed -= change;
+        if let Some((_, least)) = &mut self.window {
+            *least -= change;
+        }
+        change
+    }
+}

@@ -1,0 +1,60 @@
+//! Estimates from RTP timestamps when audio would have arrived without jitter.
+//!
+//! It runs for every leg, so a recording that resumes during a network stall can tell masked speech from new speech.
+//! A delay that does not fall is no stall: the route has changed, or the sender's clock drifts or stood still.
+
+use std::time::{Duration, Instant};
+
+use crate::outgoing::duration;
+
+/// A delay becomes the new baseline when it has lasted this long.
+const WINDOW: Duration = Duration::from_millis(100);
+/// If the delay falls by this much in a window, a queue is still draining.
+const DRAINING: Duration = Duration::from_millis(15);
+
+#[derive(Debug, Default)]
+pub(crate) struct TransitClock {
+    /// The last timestamp, and its arrival time without jitter.
+    baseline: Option<(u32, Instant)>,
+    window: Option<Window>,
+}
+
+#[derive(Debug)]
+struct Window {
+    start: Instant,
+    first_delay: Duration,
+    least_delay: Duration,
+}
+
+impl TransitClock {
+    /// Notes an audio packet, and returns its delay.
+    pub(crate) fn observe(&mut self, timestamp: u32, now: Instant) -> Duration {
+        let expected = self.baseline.and_then(|(last, at)| {
+            let step = timestamp.wrapping_sub(last).cast_signed();
+            let time = duration(step.unsigned_abs());
+            if step < 0 {
+                at.checked_sub(time)
+            } else {
+                at.checked_add(time)
+            }
+        });
+        let mut expected = expected.unwrap_or(now).min(now);
+        let delay = now - expected;
+        self.window
+            .take_if(|window| delay > window.least_delay + WINDOW);
+        let window = self.window.get_or_insert(Window {
+            start: now,
+            first_delay: delay,
+            least_delay: delay,
+        });
+        window.least_delay = window.least_delay.min(delay);
+        if now >= window.start + WINDOW {
+            if window.first_delay < window.least_delay + DRAINING {
+                expected += window.least_delay;
+            }
+            self.window = None;
+        }
+        self.baseline = Some((timestamp, expected));
+        delay
+    }
+}

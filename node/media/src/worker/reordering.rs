@@ -1,0 +1,35 @@
+//! The timer that releases packets held for a missing one.
+
+use std::time::Instant;
+
+use super::Worker;
+
+impl Worker {
+    pub(super) fn schedule_release(&mut self, slot: usize) {
+        if let Some(Some(leg)) = self.legs.get(slot)
+            && let Some(deadline) = leg.reorder_deadline()
+        {
+            self.reordering.insert((deadline, slot));
+        }
+    }
+
+    pub(super) fn release_reordered(&mut self, now: Instant) {
+        for _ in 0..self.reordering.len() {
+            let Some(&(_, slot)) = self.reordering.first().filter(|(at, _)| *at <= now) else {
+                return;
+            };
+            self.reordering.pop_first();
+            let Some(Some(leg)) = self.legs.get_mut(slot) else {
+                continue;
+            };
+            leg.release_to_mixes(now);
+            if let Some(peer) = leg.peer
+                && let Ok([Some(leg), Some(other)]) = self.legs.get_disjoint_mut([slot, peer])
+            {
+                leg.release_to(other, now, &self.rules, &mut self.send, &mut self.sink);
+                self.schedule_slot(peer, now);
+            }
+            self.schedule_release(slot);
+        }
+    }
+}
