@@ -8,6 +8,7 @@ mod credit;
 mod delivery;
 mod fax;
 mod in_kernel;
+mod keepalive;
 mod keys;
 mod modem;
 mod pause;
@@ -149,6 +150,7 @@ pub(crate) struct Leg {
     missing: bool,
     /// For hosts that were only named.
     credit: SendCredit,
+    keepalive: Option<keepalive::Keepalive>,
     /// Packets received without a pause, and the time of the last one.
     steady: u32,
     last_received: Option<Instant>,
@@ -207,6 +209,7 @@ impl Leg {
             silent: false,
             missing: false,
             credit: SendCredit::default(),
+            keepalive: None,
             steady: 0,
             last_received: None,
             figures: LegStats::default(),
@@ -230,6 +233,9 @@ impl Leg {
         let expected = self.media.is_some_and(goes_on);
         if moved {
             self.rtcp_source = None;
+        }
+        if moved || !expected || self.media.is_some_and(|before| !before.send) {
+            self.keepalive = Some(keepalive::Keepalive::default());
         }
         let fax_since = self.fax_since.unwrap_or(now);
         self.fax_since = media.fax.then_some(fax_since);
@@ -290,7 +296,11 @@ impl Leg {
 
     /// True while the leg sends frames at its own pace.
     pub(crate) fn has_frames(&self) -> bool {
-        self.active() || self.noise.is_some() || self.modem.is_some() || self.stream.is_some()
+        self.active()
+            || self.noise.is_some()
+            || self.modem.is_some()
+            || self.stream.is_some()
+            || self.has_keepalive_frames()
     }
 
     /// Judges a datagram that came to the RTP port. Returns the packet to relay to the bridged
@@ -394,6 +404,7 @@ impl Leg {
         sink: &mut LegEventSink,
     ) {
         let bytes = u64::try_from(packet.payload.len()).unwrap_or(0);
+        self.keepalive = None;
         self.figures.packets_received += 1;
         self.figures.bytes_received += bytes;
         sink.tally.packets_received += 1;
@@ -607,6 +618,9 @@ impl Leg {
             for (byte, sample) in room.iter_mut().zip(noise) {
                 *byte = self.encoder.encode(sample);
             }
+            (length, true)
+        } else if self.take_keepalive_frame() {
+            self.encoder.fill_silence(room);
             (length, true)
         } else {
             return;

@@ -108,6 +108,13 @@ pub const UNHEARD_PACKETS: u32 = 250;
 /// After that, such a host gets one packet each time. Some servers find out from it where we are.
 pub const UNHEARD_EVERY: Duration = Duration::from_secs(1);
 
+/// The time without RTP in either direction before a burst of keep-alives. It doubles up to the 15 s of RFC 6263.
+pub const KEEPALIVE_INTERVAL: RangeInclusive<Duration> =
+    Duration::from_millis(500)..=Duration::from_secs(15);
+
+/// Packets in such a burst. Receivers may latch only after several in sequence (RFC 3550 A.1).
+pub const KEEPALIVE_PACKETS: u32 = 10;
+
 /// A worker with so many legs reads them once for each [`TICK`]. That saves four of five wake-ups, and a packet
 /// waits half a tick on average.
 pub const CROWDED_LEGS: usize = 128;

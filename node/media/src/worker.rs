@@ -365,6 +365,9 @@ impl Worker {
                 continue;
             };
             let (background, peer) = (leg.poll_dtx(now), leg.peer);
+            if leg.poll_keepalive(now, &self.rules) {
+                self.schedule_slot(slot, now);
+            }
             if let Some(peer) = peer
                 && let Ok([Some(leg), Some(other)]) = self.legs.get_disjoint_mut([slot, peer])
             {

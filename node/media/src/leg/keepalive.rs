@@ -1,0 +1,79 @@
+//! Sends RTP first to a far end that may be waiting for it, such as a latching SBC (RFC 7362).
+//!
+//! Two such far ends would otherwise stay silent for the whole call. The packets are silence in the negotiated codec,
+//! which every receiver accepts. They end with the far end's first packet, and yield to any other audio.
+
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use super::{Leg, LegSettings};
+use crate::limits;
+
+/// Exists from an offer/answer that expects new RTP until that arrives.
+#[derive(Debug, Default)]
+pub(super) struct Keepalive {
+    /// The next burst, and the interval before it.
+    next: Option<(Instant, Duration)>,
+    /// Frames left in this burst.
+    frames: u32,
+    /// The leg's packet count if nothing else is sent.
+    packets_sent: u64,
+}
+
+impl Leg {
+    /// True if a burst begins, so that the leg needs ticks.
+    pub(crate) fn poll_keepalive(&mut self, now: Instant, rules: &LegSettings) -> bool {
+        let Some(media) = self.media.filter(|_| self.keepalive.is_some()) else {
+            return false;
+        };
+        // Any other leg may be unanswered, and RTP would stop its local ringback.
+        let is_connected = self.peer.is_some()
+            || self.jitter.is_some()
+            || !self.tracks.is_empty()
+            || media.goes_on;
+        let is_needed = is_connected
+            && media.send
+            && media.receive
+            && !media.fax
+            && !self.is_webrtc()
+            && self.target(now).is_some()
+            && !rules.in_doubt.load(Ordering::Relaxed);
+        let packets_sent = self.figures.packets_sent;
+        let keepalive = self.keepalive.get_or_insert_default();
+        if !is_needed || packets_sent > keepalive.packets_sent {
+            *keepalive = Keepalive {
+                packets_sent,
+                ..Keepalive::default()
+            };
+            return false;
+        }
+        let (first, longest) = limits::KEEPALIVE_INTERVAL.into_inner();
+        let (due, interval) = *keepalive.next.get_or_insert((now + first, first));
+        if due <= now {
+            let interval = (interval * 2).min(longest);
+            keepalive.next = Some((now + interval, interval));
+            keepalive.frames = limits::KEEPALIVE_PACKETS;
+        }
+        due <= now
+    }
+
+    pub(super) fn has_keepalive_frames(&self) -> bool {
+        self.keepalive
+            .as_ref()
+            .is_some_and(|keepalive| keepalive.frames > 0)
+    }
+
+    /// True if the frame that is due belongs to a burst.
+    pub(super) fn take_keepalive_frame(&mut self) -> bool {
+        let Some(keepalive) = &mut self.keepalive else {
+            return false;
+        };
+        if keepalive.frames == 0 || self.figures.packets_sent > keepalive.packets_sent {
+            keepalive.frames = 0;
+            return false;
+        }
+        keepalive.frames -= 1;
+        keepalive.packets_sent = self.figures.packets_sent + 1;
+        true
+    }
+}
