@@ -47,6 +47,15 @@ pub enum Event {
         /// How long it was held, in milliseconds.
         duration_ms: u32,
     },
+    /// An in-band digit from an unbridged leg with another DTMF transport, in which a copy may still arrive.
+    InbandDigit {
+        /// The leg.
+        leg: LegKey,
+        /// The digit.
+        digit: Digit,
+        /// The length of the tone, in milliseconds.
+        duration_ms: u32,
+    },
     /// Answering-machine detection has a result.
     Amd {
         /// The leg.
@@ -119,6 +128,7 @@ impl Event {
             | Self::Secured { leg, .. }
             | Self::Digit { leg, .. }
             | Self::HeldDigit { leg, .. }
+            | Self::InbandDigit { leg, .. }
             | Self::Amd { leg, .. }
             | Self::PlayEnded { leg, .. }
             | Self::NoAudio { leg, .. }

@@ -6,6 +6,7 @@ mod amd;
 mod browser;
 mod credit;
 mod delivery;
+mod dtmf_fallback;
 mod fax;
 mod in_kernel;
 mod keepalive;
@@ -132,6 +133,7 @@ pub(crate) struct Leg {
     codes: FeatureCodeGuard,
     /// Hears the keys of a far end that sends them as tones.
     ear: Option<Box<InbandDtmfDetector>>,
+    fallback: dtmf_fallback::DtmfFallback,
     amd: Option<Box<amd::AmdSession>>,
     digits: DigitSender,
     player: Option<Player>,
@@ -195,6 +197,7 @@ impl Leg {
             event_start: None,
             codes: FeatureCodeGuard::default(),
             ear: None,
+            fallback: dtmf_fallback::DtmfFallback::default(),
             amd: None,
             digits: DigitSender::default(),
             player: None,
@@ -439,7 +442,7 @@ impl Leg {
         self.reception.restart();
         self.pauses.restart();
         self.transit = TransitClock::default();
-        if let Some(ear) = &mut self.ear {
+        for ear in self.ear.iter_mut().chain(&mut self.fallback.detector) {
             ear.restart();
         }
     }

@@ -155,6 +155,9 @@ impl Leg {
         packet.marker = position == EventPosition::Start;
         let event = packet.payload.first();
         let digit = event.and_then(|event| Digit::from_event(*event));
+        if let Some(digit) = digit {
+            self.fallback.last_event = Some((digit, now));
+        }
         let is_held = digit.is_some_and(|digit| self.codes.note(digit, now));
         for press in presses.into_iter().flatten() {
             sink.emit(ended(self.key, press, is_held));
@@ -164,6 +167,7 @@ impl Leg {
 
     /// Reports a press whose end was lost.
     pub(super) fn expire_dtmf(&mut self, now: Instant, sink: &mut LegEventSink) {
+        self.expire_fallback_dtmf(now, sink);
         let press = self.digits_received.expire(now);
         let press = press.or_else(|| self.ear.as_mut()?.expire(now));
         if let Some(press) = press {
@@ -171,7 +175,7 @@ impl Leg {
         }
     }
 
-    /// Listens for keys in audio, if the far end sends them so.
+    /// Detects in-band DTMF in a packet.
     pub(super) fn detect_inband_dtmf(
         &mut self,
         codec: Codec,
@@ -180,7 +184,7 @@ impl Leg {
         sink: &mut LegEventSink,
     ) -> InbandDtmf {
         let Some(ear) = &mut self.ear else {
-            return InbandDtmf::Absent;
+            return self.detect_fallback_dtmf(codec, packet, now, sink);
         };
         let (leg, is_held) = (self.key, self.codes.holds);
         ear.feed(codec, packet, now, |press| {

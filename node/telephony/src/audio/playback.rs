@@ -192,6 +192,15 @@ fn take(shared: &Shared, event: &Event) {
             let is_held = matches!(event, Event::HeldDigit { .. });
             dtmf::on_rtp_dtmf(shared, id, DtmfPress { digit, ms }, is_held);
         }
+        Event::InbandDigit {
+            leg,
+            digit,
+            duration_ms,
+        } => {
+            let Some(id) = leg_of(*leg) else { return };
+            let (digit, ms) = (*digit, *duration_ms);
+            dtmf::on_inband_dtmf(shared, id, DtmfPress { digit, ms });
+        }
         _ => {}
     }
 }

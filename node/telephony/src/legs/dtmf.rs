@@ -6,7 +6,7 @@
 //! with the audio that the RTP engine relays. Every other way begins here.
 //!
 //! A phone may send each key in two ways. The first one counts; once it has doubled a telephone event by INFO,
-//! only its events do. The engine does not listen for tones where telephone events are negotiated.
+//! only its events do. In IVR and PIN entry, in-band tones count whatever was negotiated.
 //!
 //! Keys of a code are for the exchange alone. So the engine holds back those that may belong to one, and each
 //! press waits here until the call's actor has said for whom it is. The other party gets every other key once,
@@ -70,7 +70,7 @@ impl DtmfState {
     fn note(&mut self, digit: Digit, came: TrunkDtmfMode, now: Instant) -> bool {
         self.as_info |= came == TrunkDtmfMode::Info;
         match came {
-            TrunkDtmfMode::Info if self.is_doubled => return false,
+            TrunkDtmfMode::Info | TrunkDtmfMode::Sound if self.is_doubled => return false,
             TrunkDtmfMode::Events if self.is_doubled => return true,
             TrunkDtmfMode::Events | TrunkDtmfMode::Info | TrunkDtmfMode::Sound => {}
         }
@@ -176,6 +176,16 @@ pub fn on_rtp_dtmf(shared: &Shared, leg: LegId, press: DtmfPress, is_held: bool)
         };
         take(shared, leg, one);
     }
+}
+
+/// Takes in an in-band digit from a leg with another DTMF mode.
+pub fn on_inband_dtmf(shared: &Shared, leg: LegId, press: DtmfPress) {
+    let one = Waiting {
+        press,
+        came: TrunkDtmfMode::Sound,
+        is_held: true,
+    };
+    take(shared, leg, one);
 }
 
 /// Takes in a press that has come in an INFO.
@@ -306,6 +316,21 @@ mod tests {
                 ('7', Sound, 600, true),
                 ('7', Info, 610, false),
                 ('7', Sound, 900, true),
+            ],
+            // A gateway converts tones without removing them, and misses one.
+            vec![
+                ('5', Sound, 0, true),
+                ('5', Events, 150, false),
+                ('5', Events, 400, true),
+                ('6', Events, 600, true),
+                ('5', Sound, 700, false),
+                ('7', Sound, 900, true),
+            ],
+            vec![
+                ('5', Info, 0, true),
+                ('5', Events, 50, false),
+                ('6', Sound, 300, false),
+                ('6', Events, 400, true),
             ],
             // A tone that was none does not keep the next key from counting.
             vec![('5', Sound, 0, true), ('6', Info, 100, true)],
