@@ -2,7 +2,7 @@
 //! the time when that audio is due.
 //!
 //! The delay follows the slowest packets of the last seconds. To change it, packets are stretched
-//! or compressed: by several samples where it is quiet, otherwise by one. The clock of the far end
+//! or compressed: in pauses or, failing that, by one sample each. The clock of the far end
 //! is never measured. If it is slow or fast, its packets come later and later or earlier and
 //! earlier, and the delay follows them.
 //!
@@ -33,7 +33,11 @@ const EARLY_MAX: i64 = 1_600;
 const RELEASE_MARGIN: i64 = 16;
 /// For so long (5 s) all packets must have come early before the delay shrinks.
 const WINDOW: i64 = 40_000;
-/// A quiet packet is stretched or compressed by at most one sixteenth.
+/// Stretching is audible in speech, so it waits this long (3 s). After half of it, any quiet packet will do.
+const DEFERRED: i64 = 24_000;
+/// Quiet audio is a pause after 160 ms; before, it may be a consonant.
+const PAUSE: i64 = 1_280;
+/// In a pause, a packet is stretched or compressed by at most one sixteenth.
 const QUIET_SHARE: i64 = 16;
 
 /// The jitter buffer of one leg.
@@ -56,6 +60,11 @@ struct Stream {
     next: i64,
     /// Samples by which the delay is still to grow or, if negative, to shrink.
     owed: i64,
+    /// For how long that has been so, and for how long of it the audio has been quiet.
+    owed_for: i64,
+    quiet_for: i64,
+    /// A packet has missed its time. After a near miss, the delay grows only in a pause.
+    has_underrun: bool,
     /// The shortest time between arrival and playing in this window, and the end of the window.
     least: i64,
     window_end: i64,
@@ -141,9 +150,14 @@ impl JitterBuffer {
             *stream = restarted();
             at = stream.next;
         }
-        stream.judge(at - now, now);
-        let share = length / QUIET_SHARE;
-        let most = if is_quiet(sound) { share } else { share.min(1) };
+        // A reordered packet that came in time is no reason for more delay.
+        let floor = if arrival.step <= 0 {
+            SPARE / 2
+        } else {
+            i64::MIN
+        };
+        stream.judge((at - now).max(floor), now);
+        let most = stream.stretch_limit(sound, at - now);
         let length = length + stream.change(most);
         stream.timestamp = packet.timestamp.wrapping_add(sound.len() as u32);
         stream.next = at + length;
@@ -159,6 +173,9 @@ impl Stream {
             timestamp: packet.timestamp,
             next: now + SPARE,
             owed: 0,
+            owed_for: 0,
+            quiet_for: 0,
+            has_underrun: false,
             least: i64::MAX,
             window_end: now + WINDOW,
         }
@@ -171,6 +188,7 @@ impl Stream {
     /// Decides how the delay is to change, now that a packet came so long before it is due.
     fn judge(&mut self, early: i64, now: i64) {
         self.least = self.least.min(early);
+        self.has_underrun |= early < RELEASE_MARGIN;
         if early < SPARE / 2 {
             self.owed = self.owed.max(SPARE - early);
         }
@@ -180,6 +198,28 @@ impl Stream {
             }
             self.least = i64::MAX;
             self.window_end = now + WINDOW;
+        }
+    }
+
+    /// The samples by which this packet may be stretched or compressed.
+    fn stretch_limit(&mut self, sound: &[i16], early: i64) -> i64 {
+        if self.owed == 0 {
+            (self.owed_for, self.quiet_for, self.has_underrun) = (0, 0, false);
+            return 0;
+        }
+        let length = i64::try_from(sound.len()).unwrap_or(0);
+        self.owed_for += length;
+        self.quiet_for = if is_quiet(sound) {
+            self.quiet_for + length
+        } else {
+            0
+        };
+        let is_urgent = self.has_underrun || self.owed < 0 || early < SPARE / 2;
+        let is_overdue = |after| is_urgent && self.owed_for > after;
+        if self.quiet_for > PAUSE || (self.quiet_for > 0 && is_overdue(DEFERRED / 2)) {
+            length / QUIET_SHARE
+        } else {
+            i64::from(is_overdue(DEFERRED) && length >= QUIET_SHARE)
         }
     }
 
@@ -287,12 +327,7 @@ mod tests {
             10 => Some(11 * FRAME + 1_000),
             _ => Some(n * FRAME),
         });
-        // Afterwards the delay grows, which shifts the tone.
-        assert_eq!(whole[..1_840], sound[..1_840]);
-        let peaks = sound[1_840..]
-            .chunks(20)
-            .filter_map(|period| period.iter().max());
-        assert!(peaks.min() > Some(&7_000), "concealment fades out");
+        assert_eq!(differences(&whole, &sound), [0; 0]);
     }
 
     #[test]

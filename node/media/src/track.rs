@@ -26,9 +26,10 @@ const AHEAD_MAX: i64 = 16_000;
 const LEAD: i64 = 240;
 /// A timestamp that is off by more than this (150 ms) has jumped.
 const JUMP: i64 = 1_200;
-/// Drift is the lag of the fastest packet in a window (2 s), and is tolerated from -40 to 25 ms.
+/// Drift is the lag of the fastest packet in a window (2 s), and is tolerated from -100 to 25 ms. The lower
+/// bound leaves room for the jitter of the packet that anchored the stream.
 const WINDOW: i64 = 16_000;
-const DRIFT_TOLERATED: std::ops::RangeInclusive<i64> = -320..=200;
+const DRIFT_TOLERATED: std::ops::RangeInclusive<i64> = -800..=200;
 /// Drift is corrected in silence, or after this many windows in speech too.
 const WINDOWS_DEFERRED: u32 = 4;
 /// The longest run of lost packets that Opus conceals itself.
@@ -75,7 +76,7 @@ impl TrackReader {
 pub(crate) struct Track {
     pub(crate) writer: RingWriter,
     /// Audio sent before this time is dropped.
-    pub(crate) since: Option<Instant>,
+    since: Option<Instant>,
     progress: Arc<Progress>,
     reorder: ReorderBuffer,
     decoder: Decoder,
@@ -101,6 +102,13 @@ impl Track {
             drift: Drift::default(),
             follows_dtmf: false,
         }
+    }
+
+    /// Takes audio that is sent from now on. The source may be stalled already.
+    pub(crate) fn start(&mut self, now: Instant) {
+        self.since = Some(now);
+        let position = self.writer.ring.position_at(now) + LEAD;
+        self.progress.written.store(position, Ordering::Release);
     }
 
     pub(crate) fn receive(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival) {
@@ -242,7 +250,7 @@ impl Drift {
     fn correct(&mut self, audio: &[i16]) -> i64 {
         let share = match self.owed {
             0 => return 0,
-            _ if is_quiet(audio) => 8,
+            _ if is_quiet(audio) => 16,
             _ if self.windows_owed > WINDOWS_DEFERRED => 160,
             _ => return 0,
         };

@@ -30,7 +30,7 @@ impl Leg {
             .iter()
             .any(|present| present.writer.shares_ring_with(&track.writer))
         {
-            track.since = Some(now);
+            track.start(now);
             self.tracks.push(track);
         }
     }
