@@ -78,6 +78,8 @@ struct Shared {
     decoder: G722Decoder,
     stop: bool,
     keys: VecDeque<char>,
+    /// In-band DTMF samples that replace the tone.
+    inband: VecDeque<i16>,
     counts: Counts,
     heard: VecDeque<i16>,
     last_source: Option<(u32, u16)>,
@@ -113,6 +115,7 @@ impl Audio {
             decoder: G722Decoder::new(),
             stop: false,
             keys: VecDeque::new(),
+            inband: VecDeque::new(),
             counts: Counts::default(),
             heard: VecDeque::new(),
             last_source: None,
@@ -215,6 +218,19 @@ impl Audio {
     /// Sends digits as telephone events, 160 ms each.
     pub fn dial(&self, digits: &str) {
         self.lock().keys.extend(digits.chars());
+    }
+
+    /// Sends digits as in-band tones in G.711, 120 ms each with an equal pause.
+    pub fn dial_inband(&self, digits: &str) {
+        for digit in digits.chars() {
+            let key = "123456789*0#".find(digit).expect("a digit");
+            let (row, column) = (
+                [697, 770, 852, 941][key / 3],
+                [1_209, 1_336, 1_477][key % 3],
+            );
+            let samples = (0..960).map(|n| tone::sample(row, n) / 2 + tone::sample(column, n) / 2);
+            self.lock().inband.extend(samples.chain([0; 960]));
+        }
     }
 
     /// The counts so far.
@@ -375,7 +391,8 @@ fn next_packet(sender: &mut Sender, state: &mut Shared) -> Option<Vec<u8>> {
         }
         None => {
             let samples = (0..SAMPLES)
-                .map(|n| g711::encode(tone::sample(state.tone_hz, sender.position + n)))
+                .map(|n| tone::sample(state.tone_hz, sender.position + n))
+                .map(|sample| g711::encode(state.inband.pop_front().unwrap_or(sample)))
                 .collect();
             (0, sender.position as u32, false, samples)
         }

@@ -2,9 +2,12 @@
 
 mod admission;
 mod common;
+mod dtmf_fallback;
 mod fax;
 mod files;
+mod impaired;
 mod in_kernel;
+mod keepalive;
 mod lifecycle;
 mod mixing;
 mod opus_phones;
@@ -13,6 +16,8 @@ mod playing;
 mod recording;
 mod relay;
 mod restarts;
+#[path = "../../examples/replay/rig.rs"]
+mod rig;
 mod sound;
 mod srtp;
 mod tones;

@@ -16,7 +16,7 @@ fn key(suite: Suite, byte: u8) -> MasterKey {
 }
 
 /// The keys of a leg, as the engine has them.
-fn keys(suite: Suite, byte: u8) -> SrtpKeys {
+pub fn keys(suite: Suite, byte: u8) -> SrtpKeys {
     SrtpKeys {
         ours: key(suite, byte),
         theirs: key(suite, byte + 100),

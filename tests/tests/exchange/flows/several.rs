@@ -152,7 +152,8 @@ fn behind_a_pin(house: &House) {
         call
     };
     let first = comes(&one, 1, &[]);
-    first.audio().dial("2468");
+    // Tones count although telephone-event was negotiated.
+    first.audio().dial_inband("2468");
     hears(&first, MUSIC_HZ, "the first one waits");
     let second = comes(&two, 3, &["1111"]);
     second.audio().dial("2468#");

@@ -1,0 +1,86 @@
+//! In-band DTMF from a far end that negotiated telephone-event.
+
+use std::f64::consts::TAU;
+use std::time::Duration;
+
+use strowger_kit::sound::coder::Coder;
+use strowger_media::{Codec, Event};
+
+use crate::impaired::rtp;
+use crate::rig::{LISTENER, Rig, TALKER, Timed};
+
+/// The tones of 2, 5, 5 and 0, each 120 ms with an equal pause. The fives may come as events too.
+fn pin(codec: Codec, has_event: bool) -> Vec<Timed> {
+    let (mut coder, rate) = (Coder::new(codec), Coder::rate(codec));
+    let step = u64::from(codec.clock_rate()) / 50;
+    let mut packets = Vec::new();
+    for n in 0..48 {
+        let row = [697.0, 770.0, 770.0, 941.0][n as usize / 12];
+        let level = if n % 12 < 6 { 6_000.0 } else { 0.0 };
+        let sample = |at: u64| {
+            let phase = TAU * at as f64 / rate as f64;
+            (((phase * row).sin() + (phase * 1_336.0).sin()) * level) as i16
+        };
+        let audio: Vec<i16> = (n * rate / 50..(n + 1) * rate / 50).map(sample).collect();
+        packets.push((
+            n * 20,
+            rtp(
+                codec.payload_type(),
+                packets.len() as u64,
+                n * step,
+                &coder.encode(&audio),
+            ),
+        ));
+        if has_event && [17, 29].contains(&n) {
+            packets.push((
+                n * 20,
+                rtp(
+                    101,
+                    packets.len() as u64,
+                    (n - 5) * step,
+                    &[5, 0x8a, 3, 192],
+                ),
+            ));
+        }
+    }
+    packets
+}
+
+fn digits(rig: &mut Rig, packets: &[Timed]) -> String {
+    rig.run(packets, 1_300);
+    let events =
+        std::iter::from_fn(|| rig.media.events.recv_timeout(Duration::ZERO).ok().flatten());
+    events
+        .filter_map(|event| match event {
+            Event::Digit { digit, .. } | Event::InbandDigit { digit, .. } => Some(digit.as_char()),
+            _ => None,
+        })
+        .collect()
+}
+
+#[test]
+fn tones_are_digits_in_an_ivr() {
+    for codec in Codec::ALL {
+        assert_eq!(
+            digits(&mut Rig::new([codec; 2]), &pin(codec, false)),
+            "2550",
+            "{codec:?}"
+        );
+    }
+}
+
+#[test]
+fn a_tone_beside_its_event_counts_once() {
+    assert_eq!(
+        digits(&mut Rig::new([Codec::Pcma; 2]), &pin(Codec::Pcma, true)),
+        "2550"
+    );
+}
+
+#[test]
+fn tones_stay_audio_in_a_conversation() {
+    let (mut rig, packets) = (Rig::new([Codec::Pcma; 2]), pin(Codec::Pcma, false));
+    rig.media.engine.bridge(TALKER, LISTENER).expect("bridges");
+    assert_eq!(digits(&mut rig, &packets), "");
+    assert_eq!(rig.received[1][3].1[12..], packets[3].1[12..]);
+}
