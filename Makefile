@@ -3,7 +3,7 @@
 
 SHELL := /bin/bash
 .DEFAULT_GOAL := build
-.PHONY: build demo package test test-long sim sim-bugs decisions chaos soak upgrade bench show
+.PHONY: build demo package test test-long sim sim-bugs decisions chaos soak upgrade bench bench-audio show
 .PHONY: lint standalone doc licenses check screenshots fixtures golden fuzz fuzz-api test-build
 
 # Release builds link RocksDB from source, statically; debug builds may use the prebuilt library.
@@ -149,14 +149,20 @@ else
 endif
 
 # Runs the benchmarks and writes docs/reference/benchmarks.md. ONLY prints one of them instead: compare,
-# centre, chat, bots, gap, takeover, queue, jobs, clients, pacing, media, idle or import. FROM=COMMIT adds that build to compare and idle.
+# centre, chat, bots, gap, takeover, queue, jobs, clients, pacing, media, audio, idle or import. FROM=COMMIT adds that build to compare and idle.
 bench:
 	@packaging/setup.sh bench
 	from=$(if $(FROM),$$(packaging/programs-of.sh "$(FROM)" "$(OUT)")) && \
-	$(if $(filter-out media,$(or $(ONLY),all)),$(BUILD) &&) \
+	$(if $(filter-out media audio,$(or $(ONLY),all)),$(BUILD) &&) \
 	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \
 	    $(RUN) cargo bench --locked -p strowger-tests -p strowger-media --bench figures \
 	    $(if $(ONLY),-- $(ONLY))
+
+# PESQ scores of recordings, transcoding and conferences on impaired networks; fails if one misses its
+# target. FROM=COMMIT adds that commit's scores in parentheses.
+bench-audio:
+	@packaging/setup.sh build
+	packaging/bench-audio.sh $(FROM)
 
 # Formatting and lints of Rust; linters and type checkers of the other languages.
 lint:

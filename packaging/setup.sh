@@ -12,6 +12,7 @@
 #   packaging/setup.sh browser       a browser for the pages of agents; prints its program
 #   packaging/setup.sh axe           axe-core, an accessibility checker; prints the path of its script
 #   packaging/setup.sh oidc          npm's oidc-provider; prints the path of its module
+#   packaging/setup.sh pesq          PESQ, reference codecs and speech; prints the Python to use
 #   packaging/setup.sh ami           the AMI clients panoramisk and asterisk-manager; prints their directory
 #   packaging/setup.sh s3            SeaweedFS, an S3-compatible store; prints the path of its program
 #   packaging/setup.sh whisper       whisper.cpp and openai/whisper-tiny; prints their directory
@@ -526,6 +527,16 @@ pipecat)
         need_packages "pipecat" python3-venv
         /usr/bin/python3 -m venv --clear "$prefix"
         "$prefix/bin/pip" install --quiet --no-compile 'pipecat-ai[websocket]==1.15.0' uvicorn >&2
+        touch "$prefix/installed"
+    fi
+    echo "$prefix/bin/python"
+    ;;
+pesq)
+    prefix=$cache/tools/pesq-0.0.4
+    need_packages "the audio benchmark" codec2-examples libopus0 libspandsp-dev python3-dev python3-venv
+    if [ ! -e "$prefix/installed" ]; then
+        /usr/bin/python3 -m venv --clear "$prefix"
+        "$prefix/bin/pip" install --quiet --no-compile numpy pesq==0.0.4 >&2
         touch "$prefix/installed"
     fi
     echo "$prefix/bin/python"

@@ -34,7 +34,7 @@ const CALL_RATE: u32 = 50;
 /// A name for `ONLY`, and the function that appends its section.
 type Part = (&'static str, fn(&mut String));
 
-const PARTS: [Part; 16] = [
+const PARTS: [Part; 17] = [
     ("compare", compare::measure),
     ("centre", centre::measure),
     ("chat", chat::measure),
@@ -49,6 +49,7 @@ const PARTS: [Part; 16] = [
     ("pacing", pacing::measure),
     ("rehearse", rehearse::measure),
     ("media", media),
+    ("audio", audio),
     ("idle", idle::measure),
     ("import", import::measure),
 ];
@@ -106,6 +107,14 @@ fn media(text: &mut String) {
     let (code, out, err) = run(cargo.current_dir(repository()).args(arguments.split(' ')));
     assert_eq!(code, 0, "cargo {arguments}:\n{err}");
     let _ = writeln!(text, "## Media processing\n\n{}\n", out.trim());
+}
+
+fn audio(text: &mut String) {
+    let (code, out, err) = run(&mut Command::new(
+        repository().join("packaging/bench-audio.sh"),
+    ));
+    assert_eq!(code, 0, "the audio benchmark failed:\n{out}\n{err}");
+    let _ = writeln!(text, "## Audio quality\n\n{}\n", out.trim());
 }
 
 fn machine(text: &mut String) {
