@@ -169,6 +169,16 @@ impl Decoder {
         }
     }
 
+    /// A cheaper [`Decoder::decode`] for tone detection, which tolerates aliasing near 4 kHz.
+    pub(crate) fn decode_tones(&mut self, codec: Codec, payload: &[u8], sound: &mut Vec<i16>) {
+        if codec != Codec::G722 {
+            return self.decode(codec, payload, sound);
+        }
+        self.change_to(codec);
+        sound.clear();
+        sound.extend(payload.iter().map(|byte| self.wide.decode_lower(*byte)));
+    }
+
     /// Makes the samples of a lost packet from the one behind it, which has Opus.
     pub(crate) fn decode_fec(&mut self, next: &[u8], sound: &mut Vec<i16>) {
         self.change_to(Codec::Opus);
@@ -185,6 +195,16 @@ impl Decoder {
         if let Some(opus) = &mut self.opus {
             opus.conceal(sound);
         }
+    }
+
+    /// A decoder in the same state; `None` for Opus, whose state is opaque.
+    pub(crate) fn try_clone(&self) -> Option<Self> {
+        self.opus.is_none().then(|| Self {
+            codec: self.codec,
+            wide: self.wide.clone(),
+            halver: self.halver.clone(),
+            opus: None,
+        })
     }
 
     fn change_to(&mut self, codec: Codec) {

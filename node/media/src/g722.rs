@@ -94,7 +94,7 @@ impl Encoder {
 }
 
 /// Decodes one stream.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Decoder {
     mirror: Mirror,
     lower: Band,
@@ -110,6 +110,14 @@ impl Decoder {
         }
     }
 
+    /// Decodes only the lower band, to one sample at 8 kHz.
+    pub(crate) fn decode_lower(&mut self, byte: u8) -> i16 {
+        let code = usize::from(byte & 0x3f);
+        let sample = self.lower.sample(LOWER_VALUES[code]);
+        self.lower.learn(LOWER_LESSONS[code >> 2]);
+        (sample * 2) as i16
+    }
+
     /// Decodes a byte to two samples, the earlier one first.
     pub(crate) fn decode(&mut self, byte: u8) -> [i16; 2] {
         let (lower, upper) = (usize::from(byte & 0x3f), usize::from(byte >> 6));
@@ -123,7 +131,7 @@ impl Decoder {
 }
 
 /// The last samples, as the mirror filters need them.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 struct Mirror {
     past: [[i32; 2]; 12],
 }
@@ -150,7 +158,7 @@ impl Mirror {
 struct Lesson(i32, i32);
 
 /// One band, as encoder and decoder both know it from the codes so far.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Band {
     /// The unit of differences. It grows with loud and shrinks with quiet sound.
     step: i32,
@@ -162,8 +170,9 @@ struct Band {
     /// The last samples and differences, the newest first, and how much each counts.
     samples: [i32; 2],
     sample_weights: [i32; 2],
-    differences: [i32; 6],
-    difference_weights: [i32; 6],
+    /// Six taps, padded with zero differences to fill a SIMD register.
+    differences: [i16; 8],
+    difference_weights: [i16; 8],
     /// The last sums of `from_differences` and the difference that came.
     sums: [i32; 2],
 }
@@ -178,8 +187,8 @@ impl Band {
             from_differences: 0,
             samples: [0; 2],
             sample_weights: [0; 2],
-            differences: [0; 6],
-            difference_weights: [0; 6],
+            differences: [0; 8],
+            difference_weights: [0; 8],
             sums: [0; 2],
         }
     }
@@ -234,22 +243,29 @@ impl Band {
         let sample = limited(self.expected + difference);
         let sum = limited(self.from_differences + difference);
         self.weigh_samples(sum);
-        for (weight, before) in self.difference_weights.iter_mut().zip(self.differences) {
-            let push = match difference {
-                0 => 0,
-                _ if (difference < 0) == (before < 0) => 128,
-                _ => -128,
-            };
-            *weight = limited(push + ((*weight * 32_640) >> 15));
-        }
+        self.from_differences = self.weigh_differences(difference as i16);
         self.samples = [sample, self.samples[0]];
         self.sums = [sum, self.sums[0]];
-        self.differences.copy_within(..5, 1);
-        self.differences[0] = difference;
 
         let from_samples = limited(weighted(&self.sample_weights, &self.samples));
-        self.from_differences = limited(weighted(&self.difference_weights, &self.differences));
         self.expected = limited(from_samples + self.from_differences);
+    }
+
+    /// Updates the zero predictor and returns its estimate. Differences stay below 2^14 and the leak bounds the
+    /// weights, so only the sum can saturate.
+    fn weigh_differences(&mut self, difference: i16) -> i32 {
+        let push = difference.signum() * 128;
+        for (weight, before) in self.difference_weights.iter_mut().zip(self.differences) {
+            let leak = ((i32::from(*weight) * -256) >> 16) as i16;
+            *weight += leak + if before < 0 { -push } else { push };
+        }
+        let [a, b, c, d, e, ..] = self.differences;
+        self.differences = [difference, a, b, c, d, e, 0, 0];
+        let taps = self.difference_weights.iter().zip(self.differences);
+        limited(
+            taps.map(|(weight, value)| (i32::from(*weight) * i32::from(value)) >> 14)
+                .sum(),
+        )
     }
 
     /// Changes how much the last samples count: more if the sums keep their sign, and never so much

@@ -22,7 +22,7 @@ impl Upsampler {
 }
 
 /// From 16,000 to 8,000 samples a second.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub(crate) struct Downsampler {
     first: [i16; 8],
     second: [i16; 16],

@@ -59,10 +59,9 @@ pub(crate) struct InbandDtmfDetector {
     sound: Vec<i16>,
     /// The factor of the resonator (Goertzel) for each frequency.
     factors: [f32; 8],
-    /// The samples of the present block, their number, and the sum of their squares.
-    block: [f32; BLOCK as usize],
+    /// The samples of the present block, and their number.
+    block: [i16; BLOCK as usize],
     filled: usize,
-    power: f32,
     /// The timestamp that comes next.
     timestamp: Option<u32>,
     /// The key in the block before, and the one that is pressed.
@@ -79,9 +78,8 @@ impl InbandDtmfDetector {
             decoder: Decoder::new(Codec::Pcma),
             sound: Vec::new(),
             factors: FREQUENCIES.map(|hz| 2.0 * (TAU * hz / RATE).cos()),
-            block: [0.0; BLOCK as usize],
+            block: [0; BLOCK as usize],
             filled: 0,
-            power: 0.0,
             timestamp: None,
             last: None,
             pressed: None,
@@ -108,14 +106,13 @@ impl InbandDtmfDetector {
             return;
         }
         let mut sound = std::mem::take(&mut self.sound);
-        self.decoder.decode(codec, packet.payload, &mut sound);
-        for sample in &sound {
-            let sample = f32::from(*sample);
-            self.power += sample * sample;
-            if let Some(place) = self.block.get_mut(self.filled) {
-                *place = sample;
-            }
-            self.filled += 1;
+        self.decoder.decode_tones(codec, packet.payload, &mut sound);
+        let mut rest = sound.as_slice();
+        while !rest.is_empty() {
+            let count = rest.len().min(self.block.len() - self.filled);
+            self.block[self.filled..][..count].copy_from_slice(&rest[..count]);
+            rest = &rest[count..];
+            self.filled += count;
             if self.filled >= self.block.len()
                 && let Some(ended) = self.end_block()
             {
@@ -133,7 +130,7 @@ impl InbandDtmfDetector {
             return false;
         }
         if gap != 0 {
-            (self.filled, self.power) = (0, 0.0);
+            self.filled = 0;
         }
         let length = u32::try_from(coder::sample_count(codec, packet.payload)).unwrap_or(0);
         self.timestamp = Some(packet.timestamp.wrapping_add(length));
@@ -191,7 +188,12 @@ impl InbandDtmfDetector {
     fn key_of_block(&mut self) -> Option<Digit> {
         // Squared amplitudes: of all the sound as if it were one tone, and of each frequency.
         let scale = f32::from(BLOCK) / 2.0;
-        let all = std::mem::take(&mut self.power) / scale;
+        let power: u64 = self
+            .block
+            .iter()
+            .map(|sample| u64::from(sample.unsigned_abs()).pow(2))
+            .sum();
+        let all = power as f32 / scale;
         self.filled = 0;
         if all < QUIETEST {
             // Most of a talk is like this, and costs no more.
@@ -200,7 +202,7 @@ impl InbandDtmfDetector {
         // All resonators take each sample together, so that the processor works on them side by side.
         let (mut last, mut before) = ([0.0_f32; 8], [0.0_f32; 8]);
         for sample in &self.block {
-            let next = from_fn(|n| self.factors[n] * last[n] - before[n] + sample);
+            let next = from_fn(|n| self.factors[n] * last[n] + (f32::from(*sample) - before[n]));
             before = std::mem::replace(&mut last, next);
         }
         let strengths: [f32; 8] = from_fn(|n| {

@@ -35,6 +35,8 @@ const RELEASE_MARGIN: i64 = 16;
 const WINDOW: i64 = 40_000;
 /// Stretching is audible in speech, so it waits this long (3 s). After half of it, any quiet packet will do.
 const DEFERRED: i64 = 24_000;
+/// After this many packets in sequence, a decoder has recovered from any loss.
+const CONVERGED_PACKETS: u32 = 50;
 /// Quiet audio is a pause after 160 ms; before, it may be a consonant.
 const PAUSE: i64 = 1_280;
 /// In a pause, a packet is stretched or compressed by at most one sixteenth.
@@ -48,6 +50,8 @@ pub(crate) struct JitterBuffer {
     stream: Option<Stream>,
     reorder: ReorderBuffer,
     decoder: Decoder,
+    /// The last packet decoded, and the length of the unbroken sequence before it.
+    run: (u16, u32),
     /// The samples of the present packet. It has room for any packet from the beginning.
     sound: Vec<i16>,
 }
@@ -76,6 +80,7 @@ impl JitterBuffer {
             writer: RingWriter::new(ring),
             since: None,
             stream: None,
+            run: (0, 0),
             reorder: ReorderBuffer::new(Duration::ZERO..=Duration::ZERO),
             decoder: Decoder::new(Codec::Pcma),
             sound: Vec::with_capacity(limits::DATAGRAM_MAX),
@@ -89,6 +94,15 @@ impl JitterBuffer {
             Verdict::Late => self.adapt_to_late(received, arrival),
             Verdict::Duplicate => {}
         }
+    }
+
+    /// The decoder's state and output if it has just decoded this packet, so that a recording need not do so again.
+    pub(crate) fn decoded(&self, packet: &Packet<'_>) -> Option<(Decoder, &[i16])> {
+        let (last, length) = self.run;
+        if last != packet.sequence || length < CONVERGED_PACKETS {
+            return None;
+        }
+        Some((self.decoder.try_clone()?, &self.sound))
     }
 
     /// When the missing packet is given up, if one is awaited.
@@ -130,10 +144,16 @@ impl JitterBuffer {
         }
         if let ReceivedPacket::Pause(packet) = received {
             self.fill_comfort_noise(NoiseParams::parse(packet.payload), arrival.at);
-        } else if let Some(packet) = received.decode(&mut self.decoder, &mut self.sound)
-            && !received.is_dtmf()
-        {
-            self.place(packet, arrival);
+        } else if let Some(packet) = received.decode(&mut self.decoder, &mut self.sound) {
+            let (last, length) = self.run;
+            let follows = packet.sequence == last.wrapping_add(1);
+            self.run = (
+                packet.sequence,
+                if follows { length.saturating_add(1) } else { 0 },
+            );
+            if !received.is_dtmf() {
+                self.place(packet, arrival);
+            }
         }
     }
 

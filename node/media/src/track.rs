@@ -10,6 +10,7 @@ use std::time::Instant;
 
 use crate::coder::Decoder;
 use crate::concealment::{RingWriter, is_quiet};
+use crate::jitter::JitterBuffer;
 use crate::limits;
 use crate::noise::NoiseParams;
 use crate::received::{Arrival, ReceivedPacket};
@@ -111,9 +112,15 @@ impl Track {
         self.progress.written.store(position, Ordering::Release);
     }
 
-    pub(crate) fn receive(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival) {
+    /// `mixer` is the leg's jitter buffer, if that has had this packet.
+    pub(crate) fn receive(
+        &mut self,
+        received: &ReceivedPacket<'_>,
+        arrival: Arrival,
+        mixer: Option<&JitterBuffer>,
+    ) {
         match self.reorder.push(received, arrival) {
-            Verdict::InOrder => self.decode(received, arrival),
+            Verdict::InOrder => self.decode(received, arrival, mixer),
             Verdict::Held => self.release(arrival.at),
             Verdict::Late | Verdict::Duplicate => {}
         }
@@ -130,7 +137,7 @@ impl Track {
                     }
                     self.conceal_opus(packet, held.lost - 1, held.arrival);
                 }
-                self.decode(&received, held.arrival);
+                self.decode(&received, held.arrival, None);
             }
         }
     }
@@ -154,7 +161,12 @@ impl Track {
         }
     }
 
-    fn decode(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival) {
+    fn decode(
+        &mut self,
+        received: &ReceivedPacket<'_>,
+        arrival: Arrival,
+        mixer: Option<&JitterBuffer>,
+    ) {
         if self.expected.is_none() && arrival.was_sent_before(self.since) {
             return;
         }
@@ -164,6 +176,12 @@ impl Track {
             self.writer
                 .fill_comfort_noise(NoiseParams::parse(packet.payload), arrival.at);
             self.progress.written.store(0, Ordering::Release);
+        } else if let ReceivedPacket::Audio(_, packet) = received
+            && let Some((decoder, audio)) = mixer.and_then(|mixer| mixer.decoded(packet))
+        {
+            self.decoder = decoder;
+            audio.clone_into(&mut self.audio);
+            self.place(packet, arrival);
         } else if let Some(packet) = received.decode(&mut self.decoder, &mut self.audio) {
             if self.follows_dtmf {
                 self.audio.fill(0);

@@ -47,16 +47,15 @@ impl Leg {
             return;
         }
         let arrival = self.arrival(age, now);
+        let is_live = !received.is_stale(age);
+        let mut mixer = self.jitter.as_deref_mut().filter(|_| is_live);
+        if let Some(mixer) = &mut mixer {
+            mixer.receive(received, arrival);
+        }
         for track in &mut self.tracks {
-            track.receive(received, arrival);
+            track.receive(received, arrival, mixer.as_deref());
         }
-        if received.is_stale(age) {
-            return;
-        }
-        if let Some(jitter) = &mut self.jitter {
-            jitter.receive(received, arrival);
-        }
-        if let Some(stream) = &mut self.stream {
+        if let Some(stream) = self.stream.as_mut().filter(|_| is_live) {
             let restored = received.fec_packet().filter(|_| arrival.step > 1);
             for packet in restored.iter().chain([received]) {
                 stream.receive(packet, now);

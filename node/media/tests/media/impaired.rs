@@ -279,3 +279,16 @@ fn a_conference_is_unchanged_by_reordering_within_its_delay() {
         assert!(clean == reordered, "{codec:?}");
     }
 }
+
+#[test]
+fn packets_too_late_for_a_conference_are_still_recorded() {
+    let packets = sweep(Codec::G722, 90);
+    let mut rig = Rig::new([Codec::G722, Codec::Pcma]);
+    rig.media.engine.mix(LISTENER, &[TALKER]).expect("mixes");
+    rig.record(&[TALKER]);
+    rig.run(
+        &delayed(&packets, |ms| if ms == 1_400 { 1_490 } else { ms }),
+        1_900,
+    );
+    assert!(rig.stop_recording() == record(Codec::G722, &packets, 1_900));
+}
