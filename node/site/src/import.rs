@@ -160,7 +160,8 @@ impl Import {
                 "too many extensions",
                 format!("use at most {}", limits::EXTENSIONS_MAX),
             ),
-            _ => return Ok(()),
+            None => return pbx::check_new_extension(extension.as_str()),
+            Some(_) => return Ok(()),
         })
     }
 }
@@ -602,6 +603,8 @@ mod tests {
             ("5001,a\n5001,b\n", "u.csv:3", "duplicate"),
             ("b1,a\n", "u.csv:2", "static device"),
             ("5001,a\n4008,b\n", "u.csv:3", "number in the site"),
+            ("3.001,a\n", "u.csv:2", "whole number"),
+            ("NaN,a\n", "u.csv:2", "whole number"),
             ("5 1,a\n", "u.csv:2", "not a valid name"),
         ];
         for (rows, place, words) in table {

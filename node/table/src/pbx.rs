@@ -134,6 +134,23 @@ pub fn check_row(row: &Row) -> Result<(), Error> {
     })
 }
 
+/// Checks that a new extension is not a spreadsheet's rendering of a number, such as `3.001` or `NaN`.
+///
+/// # Errors
+/// It is one.
+pub fn check_new_extension(text: &str) -> Result<(), Error> {
+    match text.parse::<f64>() {
+        Ok(value) if text.contains('.') || !value.is_finite() => Err(Error::new(
+            format!(
+                "extension \"{}\" is not a whole number",
+                cell::excerpt(text)
+            ),
+            "format the column as text and enter the digits",
+        )),
+        _ => Ok(()),
+    }
+}
+
 /// Digits without the `.0` that a floating-point column appends.
 pub fn integer(text: &str) -> &str {
     match text.split_once(['.', ',']) {

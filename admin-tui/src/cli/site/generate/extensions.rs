@@ -298,7 +298,7 @@ fn check(extension: &str, before: &BTreeSet<String>) -> Result<(), Error> {
             "remove one of the rows",
         ));
     }
-    Ok(())
+    pbx::check_new_extension(extension)
 }
 
 /// Extensions as ranges, where they count up. One with a name stands alone.
