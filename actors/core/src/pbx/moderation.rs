@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::call::CallRow;
-use crate::call::stage::Stage;
 use crate::ids::LegId;
 use crate::ivr::speech::{Announcement, Language};
 use crate::time::TimeMs;
@@ -87,9 +86,6 @@ impl CallRow {
     }
 
     pub(crate) fn moderation_mut(&mut self) -> Option<&mut Moderation> {
-        match &mut self.stage {
-            Stage::Conference(conference) => conference.moderation.as_deref_mut(),
-            _ => None,
-        }
+        self.conference_mut()?.moderation.as_deref_mut()
     }
 }

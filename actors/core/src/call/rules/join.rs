@@ -124,12 +124,12 @@ impl State {
             return self.party_at(call, peer).number;
         }
         // Voicemail has answered the consult, so the extension does not ring again.
-        if let Stage::VoicemailDeposit(deposit) = &call.stage
-            && deposit.mailbox.as_str() == call.to
+        if let Some(mailbox) = call.mailbox()
+            && mailbox.as_str() == call.to
             && self.has_mailbox(&(call.tenant.clone(), call.to.as_str().into()))
             && self.has_level(3)
         {
-            return format!("mailbox:{}", deposit.mailbox);
+            return format!("mailbox:{mailbox}");
         }
         let passed_on = call.transfers.last().and_then(|last| match last.progress {
             TransferProgress::Rings => Some(last.to.clone()),

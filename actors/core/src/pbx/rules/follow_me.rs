@@ -2,7 +2,7 @@
 //!
 //! An extension in the list rings only its own phones, so lists cannot form a loop.
 
-use crate::call::stage::{Ringing, Stage};
+use crate::call::stage::Stage;
 use crate::call::{Caller, ForwardInfo, ForwardReason, LegRole};
 use crate::ids::{CallId, Extension};
 use crate::limits;
@@ -97,11 +97,9 @@ impl State {
             Some(at) => self.set_deadline(at, Deadline::Call(id)),
             None => self.ring_follow_me_numbers(id, &ring)?,
         }
-        self.calls.get_mut(&id)?.stage = Stage::Ringing(Ringing {
-            until,
-            follow_me: Some(Box::new(ring)),
-            ..Ringing::default()
-        });
+        let call = self.calls.get_mut(&id)?;
+        call.stage = Stage::ringing(until);
+        call.ringing_mut()?.follow_me = Some(Box::new(ring));
         self.set_deadline(until, Deadline::Call(id));
         self.add_legs(id, &LegRole::Extension(key.1.clone()), phones, via);
         Some(())

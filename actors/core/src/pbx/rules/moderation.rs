@@ -2,7 +2,6 @@
 //!
 //! Invariant: a room without a moderator is neither locked nor muted, since nobody could undo that.
 
-use crate::call::stage::Stage;
 use crate::call::{CallRow, Cause};
 use crate::ids::{CallId, LegId};
 use crate::ivr::speech::Announcement;
@@ -22,9 +21,7 @@ impl State {
     /// Seats a party that has entered a room, if that is moderated.
     pub(crate) fn take_seat(&mut self, id: CallId, leg: LegId, is_moderator: bool) -> Option<()> {
         let spec = self.current_room(id).cloned().unwrap_or_default();
-        let Stage::Conference(conference) = &mut self.calls.get_mut(&id)?.stage else {
-            return None;
-        };
+        let conference = self.calls.get_mut(&id)?.conference_mut()?;
         if spec.moderator_pin.is_some() && conference.moderation.is_none() {
             conference.moderation = Some(Box::new(Moderation {
                 language: spec.language,

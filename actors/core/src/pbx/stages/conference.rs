@@ -156,6 +156,13 @@ impl CallRow {
         }
     }
 
+    pub(crate) fn conference_mut(&mut self) -> Option<&mut Conference> {
+        match &mut self.stage {
+            Stage::Conference(conference) => Some(conference),
+            _ => None,
+        }
+    }
+
     /// True for a talk of more than two, and in a conference room.
     pub fn is_multiparty(&self) -> bool {
         let conference = self.conference();
