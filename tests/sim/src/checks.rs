@@ -407,6 +407,14 @@ impl World {
         )
     }
 
+    /// True while a node stores a deadline of a call.
+    pub fn has_call_timers(&self) -> bool {
+        self.nodes.values().any(|node| {
+            let timers = node.disk.scan(Table::Timer, &[], None, usize::MAX);
+            timers.iter().any(|(key, _)| accounts::is_for_a_call(key))
+        })
+    }
+
     /// Checks the properties that must hold when all is over.
     pub fn check_end(&mut self) {
         let Some(state) = self.agreed_state() else {

@@ -201,8 +201,13 @@ async fn play(plan: Plan) -> Outcome {
     }
     // Timers of calls that are over still fire.
     if !sim.world().checks.is_broken() {
-        let last = until + 120_000;
+        let mut last = until + 120_000;
         sim.play(last).await;
+        // Those of voicemail and the echo test run for five minutes.
+        while last < until + 320_000 && sim.world().has_call_timers() {
+            last += 20_000;
+            sim.play(last).await;
+        }
         // The last entry may still be on its way to a node.
         let mut more = 0;
         while !sim.world().is_level() && more < 1_000 {

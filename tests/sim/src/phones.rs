@@ -558,6 +558,8 @@ impl World {
 
     /// A planned action is due.
     pub fn habit(&mut self, number: u64, habit: Habit) {
+        /// Numbers that may end in voicemail or the echo test.
+        const UNQUEUED: [&str; 3] = [crate::voicemail::NUMBER, "4004", "*43"];
         // A caller who still waits when the faults have ended goes on waiting for an agent.
         let is_patient = self.calm;
         let Some(far) = self.fars.get_mut(&number) else {
@@ -578,7 +580,7 @@ impl World {
                 self.send(number, FromPhone::Final(status), 0);
             }
             (Habit::HangUp, Progress::Up)
-                if is_patient && far.incoming && far.to != crate::voicemail::NUMBER => {}
+                if is_patient && far.incoming && !UNQUEUED.contains(&far.to.as_str()) => {}
             (Habit::HangUp, Progress::Up) => {
                 self.over(number);
                 self.send(number, FromPhone::Bye, 0);

@@ -110,8 +110,6 @@ pub fn site(plan: &Plan, version: u64, level: u32) -> Site {
     if level >= 3 {
         crate::voicemail::extend(&mut site);
         add_office_features(&mut site);
-    }
-    if level >= 3 {
         crate::attendant::extend(&mut site);
     }
     // An agent ID and an extension that are removed and reused.
