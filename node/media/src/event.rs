@@ -147,6 +147,8 @@ impl Event {
 pub struct LegStats {
     /// RTP packets sent to the phone.
     pub packets_sent: u64,
+    /// The highest RTP sequence number sent to the phone, if any.
+    pub last_sequence: Option<u16>,
     /// Payload bytes sent to the phone.
     pub bytes_sent: u64,
     /// RTP packets accepted from the phone.

@@ -50,6 +50,7 @@ use crate::received::ReceivedPacket;
 use crate::reorder::ReorderBuffer;
 use crate::rtcp::{NtpClock, RemoteReports};
 use crate::rtp::{Header, Packet};
+use crate::sequence;
 use crate::socket::{RtpSockets, SendBatch};
 use crate::srtp::SrtpSession;
 use crate::stream::Duplex;
@@ -188,7 +189,7 @@ impl Leg {
             step: 1,
             delay: Duration::ZERO,
             stale_dropped: 0,
-            outgoing: new_stream(),
+            outgoing: new_stream(sequence::initial()),
             srtp: None,
             counted: Vec::new(),
             encoder: Encoder::new(Codec::Pcmu),
@@ -229,7 +230,10 @@ impl Leg {
         let before = self.media.map_or(media.codec, |before| before.codec);
         if before.clock_rate() != media.codec.clock_rate() {
             // A stream keeps its clock rate, so this is another one (RFC 7160 §4).
-            self.outgoing = new_stream();
+            self.replace_stream();
+        }
+        if let Some(start) = media.sequence_start.filter(|_| self.media.is_none()) {
+            self.outgoing = new_stream(start);
         }
         let moved = self.pin.apply_sdp(&media);
         let goes_on = |before: LegMedia| before.receive && before.fax == media.fax;
@@ -265,6 +269,11 @@ impl Leg {
         self.encoder.set_codec(media.codec);
         self.pauses.on_renegotiation();
         self.media = Some(media);
+    }
+
+    /// Continues under a new SSRC.
+    fn replace_stream(&mut self) {
+        self.outgoing = new_stream(sequence::after(self.outgoing.sequence()));
     }
 
     /// Ticks between two frames that we originate.
@@ -772,6 +781,7 @@ impl Leg {
     /// The present figures.
     pub(crate) fn stats(&self) -> LegStats {
         LegStats {
+            last_sequence: (self.figures.packets_sent > 0).then(|| self.outgoing.sequence()),
             packets_lost: self.reception.lost(),
             jitter_us: self.reception.jitter().saturating_mul(125),
             round_trip_us: self.remote_reports.round_trip_us,
@@ -798,9 +808,7 @@ fn is_whole(media: &LegMedia, packet: &Packet<'_>) -> bool {
     !is_opus || packet.payload.is_empty() || coder::sample_count(Codec::Opus, packet.payload) > 0
 }
 
-/// A stream of our own, at a place that nobody can guess (RFC 3550 §5.1). Its first sequence number is in the
-/// lower half, so that losses at the start do not hide that the numbers begin anew (RFC 3711 §3.3.1).
-fn new_stream() -> OutgoingStream {
-    let sequence: u16 = rand::random();
-    OutgoingStream::new(rand::random(), sequence >> 1, rand::random())
+/// A stream with a random SSRC and timestamp (RFC 3550 §5.1), whose first sequence number follows `start`.
+fn new_stream(start: u16) -> OutgoingStream {
+    OutgoingStream::new(rand::random(), start, rand::random())
 }

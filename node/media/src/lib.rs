@@ -18,6 +18,7 @@
 //! | [`stream`] | audio for voice bots and listen-only streams |
 //! | `load` | CPU load and admission control |
 //! | `ports` | port pools per local address |
+//! | `sequence` | where the sequence numbers of a new outgoing stream start |
 //! | `worker`, `schedule` | the loop of a thread, and the 5 ms grid for our own frames |
 //! | `leg` | all state of a leg: `pin`, `receive`, `outgoing`, `dtmf`, `key_tone`, `player`, `rtcp` |
 //! | `received` | a packet on its way from one leg to others |
@@ -78,6 +79,7 @@ mod ring;
 mod rtcp;
 mod rtp;
 mod schedule;
+pub mod sequence;
 pub mod simulated;
 mod socket;
 pub mod srtp;

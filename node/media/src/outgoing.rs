@@ -103,6 +103,10 @@ impl OutgoingStream {
         self.ssrc
     }
 
+    pub(crate) fn sequence(&self) -> u16 {
+        self.sequence
+    }
+
     /// The timestamp that belongs to `now`, for RTCP sender reports.
     pub(crate) fn timestamp_at(&self, now: Instant) -> u32 {
         self.timestamp.wrapping_add(self.since(now))

@@ -119,6 +119,9 @@ pub struct LegMedia {
     pub fax: bool,
     /// The far end has had audio from another node. It may be silent now, and goes on hearing.
     pub goes_on: bool,
+    /// Our RTP sequence numbers follow this one ([`crate::sequence::after_failover`]). Only a leg's first
+    /// configuration sets it.
+    pub sequence_start: Option<u16>,
 }
 
 impl LegMedia {
@@ -172,6 +175,7 @@ impl LegMedia {
             ptime_ms: 20,
             fax: false,
             goes_on: false,
+            sequence_start: None,
         }
     }
 }

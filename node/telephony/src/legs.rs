@@ -29,6 +29,7 @@ mod replay;
 mod rerouting;
 mod resume;
 mod roaming;
+pub(super) mod rtp_sequence;
 mod screen_pop;
 pub(super) mod srtp;
 mod tcp_fallback;
@@ -152,6 +153,8 @@ pub(super) struct LegEntry {
     /// When the leg was resumed at an address or port that the far end does not know; `None` once
     /// it does.
     moved_at: Option<Instant>,
+    /// The checkpointed quadrant of our RTP sequence numbers.
+    rtp_quadrant: u8,
     /// The notice that the caller has left, if the far end is to hear one.
     pub(super) late_notice: LateNotice,
     /// The party with whom a phone of the house was told that it is connected.
@@ -316,6 +319,7 @@ impl LegEntry {
             refused: None,
             backlog: Vec::new(),
             moved_at: None,
+            rtp_quadrant: 0,
             late_notice: LateNotice::default(),
             connected: None,
             place: None,

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use strowger_types::srtp::Rollover;
 
-use super::{Leg, RTCP_TYPES, new_stream};
+use super::{Leg, RTCP_TYPES};
 use crate::event::Event;
 use crate::srtp::{SrtpSession, UnprotectError};
 use crate::worker::LegEventSink;
@@ -25,7 +25,7 @@ impl Leg {
         let goes_on = before.is_some_and(|before| protection.continue_from(*before));
         if !goes_on {
             // Nobody knows what was sent with this key before, if it is not new.
-            self.outgoing = new_stream();
+            self.replace_stream();
         }
         self.srtp = Some(protection);
     }

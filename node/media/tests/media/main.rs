@@ -18,6 +18,7 @@ mod relay;
 mod restarts;
 #[path = "../../examples/replay/rig.rs"]
 mod rig;
+mod sequence;
 mod sound;
 mod srtp;
 mod tones;

@@ -48,6 +48,8 @@ pub struct FarEnd {
     pub contact: ReturnRoutability,
     /// It had answered, or was answered, before this node took the leg over.
     pub goes_on: bool,
+    /// After a failover: a sequence number ahead of the RTP that it has received.
+    pub sequence_start: Option<u16>,
 }
 
 impl FarEnd {
@@ -57,6 +59,7 @@ impl FarEnd {
         proof: FarEndTrust::Nothing,
         contact: ReturnRoutability::Early,
         goes_on: false,
+        sequence_start: None,
     };
 
     /// A caller who signals from `host`.
@@ -77,6 +80,7 @@ impl FarEnd {
             proof,
             contact,
             goes_on: false,
+            sequence_start: None,
         }
     }
 
@@ -103,6 +107,7 @@ impl FarEnd {
             proof,
             contact,
             goes_on: false,
+            sequence_start: None,
         }
     }
 
@@ -174,6 +179,7 @@ mod tests {
                     proof,
                     contact,
                     goes_on: false,
+                    sequence_start: None,
                 };
                 far.allowed_hosts(Some(SocketAddr::from((remote, 4_000))))
             });

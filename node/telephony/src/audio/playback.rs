@@ -15,7 +15,7 @@ use tracing::{debug, warn};
 use super::{failure_tone, quality, rtp_timeout};
 use crate::Shared;
 use crate::legs::dtmf::{self, DtmfPress};
-use crate::legs::{LegEntry, on_media_received, srtp};
+use crate::legs::{LegEntry, on_media_received, rtp_sequence, srtp};
 use crate::signalling::late_notice;
 
 /// How often missing music is looked for.
@@ -163,6 +163,7 @@ fn take(shared: &Shared, event: &Event) {
                 }
                 quality::on_leg_stats(shared, id, stats);
                 srtp::on_leg_stats(shared, id, stats);
+                rtp_sequence::on_leg_stats(shared, id, stats);
             }
         }
         Event::Amd { leg, result } => amd_ended(shared, *leg, *result),

@@ -619,6 +619,7 @@ impl MediaSession {
                 .unwrap_or(20),
             fax: answered.fax.is_some(),
             goes_on: self.far.goes_on,
+            sequence_start: self.far.sequence_start,
         };
         // The leg stays open as long as this value lives. Only an engine that is stopping refuses
         // this, and then the call is ending too.

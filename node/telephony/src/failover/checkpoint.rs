@@ -54,16 +54,18 @@ pub enum Checkpoint {
     Dialog(Box<Dialog>),
 }
 
-/// The part of a leg's encryption that stands in no description.
+/// The RTP and SRTP state of a leg that its SDP lacks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SrtpCheckpoint {
     /// How far the encrypted streams of the far end had counted, the latest last.
     pub rollovers: Vec<Rollover>,
     /// The keys on which a browser has agreed.
     pub keys: Option<SrtpKeys>,
+    /// The quadrant of our RTP sequence numbers ([`strowger_media::sequence`]).
+    pub quadrant: u8,
 }
 
-/// A checkpoint with keys, as it is sealed.
+/// A checkpoint with keys or RTP state, as it is sealed.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename = "WithKeys")]
 pub struct KeyedCheckpoint {
@@ -75,6 +77,9 @@ pub struct KeyedCheckpoint {
     /// The keys on which a browser has agreed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     keys: Option<KeptKeys>,
+    /// The quadrant of our RTP sequence numbers.
+    #[serde(default, skip_serializing_if = "encoding::is_default")]
+    quadrant: u8,
 }
 
 /// Keys of both sides.
@@ -169,19 +174,21 @@ impl Checkpoint {
         let encryption = SrtpCheckpoint {
             rollovers: whole.rollovers,
             keys: whole.keys.and_then(|kept| kept.keys()),
+            quadrant: whole.quadrant,
         };
         Some((whole.checkpoint, encryption))
     }
 
-    /// As a row holds it: sealed if there are keys in it or beside it.
+    /// As a row holds it: sealed if it has keys or a quadrant, which the positional form lacks.
     pub fn encode(self, encryption: SrtpCheckpoint, vault: &Vault) -> Vec<u8> {
-        if encryption.keys.is_none() && !self.has_secrets() {
+        if encryption.keys.is_none() && encryption.quadrant == 0 && !self.has_secrets() {
             return encoding::encode_positional(&self);
         }
         let whole = KeyedCheckpoint {
             checkpoint: self,
             rollovers: encryption.rollovers,
             keys: encryption.keys.as_ref().map(KeptKeys::of),
+            quadrant: encryption.quadrant,
         };
         vault.seal_checkpoint(&encoding::encode(&whole))
     }
@@ -264,7 +271,11 @@ mod tests {
         };
         let counts = SrtpCheckpoint {
             rollovers: vec![Rollover { ssrc: 7, count: 2 }],
-            keys: None,
+            ..SrtpCheckpoint::default()
+        };
+        let long_call = SrtpCheckpoint {
+            quadrant: 3,
+            ..SrtpCheckpoint::default()
         };
         let key = |byte: u8| MasterKey::new(Suite::Gcm128, &[byte; 28]).expect("its length");
         let keys = SrtpKeys {
@@ -282,6 +293,7 @@ mod tests {
         for (checkpoint, encryption, is_secret) in [
             (kept("v=0\r\n", None), &counts, false),
             (kept("v=0\r\n", None), &agreed, true),
+            (kept("v=0\r\n", None), &long_call, true),
             (kept(line, None), &counts, true),
             (kept("v=0\r\n", Some(line)), &counts, true),
             (kept(password, None), &agreed, true),

@@ -266,6 +266,7 @@ impl NodeLegs {
         entry.sound = LegAudioMonitor::resumed();
         entry.connected = shared.state.read().connected_party_before_resume(call, row);
         entry.far = self.far_end(call, row, &checkpoint);
+        entry.restore_rtp_sequence(encryption.quadrant);
         let source = checkpoint.flow().remote.ip();
         let (signalling, said) = described(&mut entry, checkpoint, leg)?;
         let mut moved = None;

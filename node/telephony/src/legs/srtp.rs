@@ -78,12 +78,13 @@ impl LegSrtpState {
 }
 
 impl LegEntry {
-    /// The part of the encryption that stands in no description, for a checkpoint.
+    /// The RTP and SRTP state that the SDP lacks, for a checkpoint.
     pub(super) fn srtp_checkpoint(&self) -> SrtpCheckpoint {
         let session = self.session.as_ref();
         SrtpCheckpoint {
             rollovers: self.secured.rollovers.clone(),
             keys: session.and_then(MediaSession::dtls_keys),
+            quadrant: self.rtp_quadrant,
         }
     }
 

@@ -16,8 +16,7 @@ pub const SOON: Duration = Duration::from_secs(30);
 const PHONE_HZ: [u32; 4] = [620, 1_000, 1_800, 2_100];
 const RINGBACK_HZ: u32 = 425;
 
-/// One codec on both sides: a transcoding Asterisk may discard the new RTP stream after a failover (see
-/// docs/reference/interoperability.md).
+/// Asterisk transcodes, so it discards RTP whose sequence numbers go back at a failover.
 const PJSIP: &str = "
 [udp]
 type = transport
@@ -30,7 +29,7 @@ direct_media = no
 media_address = 127.0.0.52
 bind_rtp_to_media_address = yes
 [pbx](line)
-allow = ulaw
+allow = alaw
 [pbx]
 type = identify
 endpoint = pbx
