@@ -12,7 +12,7 @@ use crate::ring::AudioRing;
 /// Largest sample of a quiet packet.
 const QUIET: u16 = 400;
 /// Sound that does not follow the sound before it fades in (4 ms).
-const FADE_IN: i64 = 32;
+pub(crate) const FADE_IN: i64 = 32;
 /// Length of the sound behind the last packet (40 ms), and of its first part, which is not faded.
 const TAIL: i64 = 320;
 const TAIL_FULL: i64 = 80;

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::coder::Decoder;
-use crate::concealment::{RingWriter, is_quiet};
+use crate::concealment::{FADE_IN, RingWriter, is_quiet};
 use crate::limits;
 use crate::noise::NoiseParams;
 use crate::received::{Arrival, ReceivedPacket};
@@ -183,6 +183,8 @@ impl JitterBuffer {
         stream.next = at + length;
         self.writer.write(at, sound, length);
         self.writer.conceal();
+        // The cross-fade contains earlier audio.
+        self.writer.ring.open_gates(arrival, at + FADE_IN);
     }
 }
 

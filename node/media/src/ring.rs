@@ -6,10 +6,14 @@
 //! the legs of a mix may be with different workers. If a packet comes so late that it is written
 //! while its time is being read, a reader gets only a part of it.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI16, AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
+
 use crate::clip::SAMPLE_RATE;
+use crate::received::Arrival;
 
 /// Samples in a ring for mixes. The writer is less than half of it ahead of the present, and a late reader is
 /// less than half of it behind.
@@ -22,6 +26,14 @@ pub(crate) struct AudioRing {
     samples: Box<[AtomicI16]>,
     /// From this place on there is silence.
     end: AtomicI64,
+    closed_gates: Mutex<Vec<Arc<Gate>>>,
+}
+
+/// Hides from one reader the audio that was sent before `since`, however late it arrives.
+pub(crate) struct Gate {
+    since: Instant,
+    /// The first position that may be read.
+    opens_at: AtomicI64,
 }
 
 impl AudioRing {
@@ -35,6 +47,7 @@ impl AudioRing {
             start,
             samples: (0..length).map(|_| AtomicI16::new(0)).collect(),
             end: AtomicI64::new(0),
+            closed_gates: Mutex::default(),
         }
     }
 
@@ -57,6 +70,39 @@ impl AudioRing {
         let cells = &*self.samples;
         for (place, all) in (from..until).zip(sum) {
             *all = all.saturating_add(i32::from(cell(cells, place).load(Ordering::Relaxed)));
+        }
+    }
+
+    /// Like [`AudioRing::add_to`], without the audio that the gate hides.
+    pub(crate) fn add_gated(&self, gate: &Gate, sum: &mut [i32], until: Instant) {
+        let audible = self
+            .position_at(until)
+            .saturating_sub(gate.opens_at.load(Ordering::Acquire));
+        let hidden = sum
+            .len()
+            .saturating_sub(usize::try_from(audible).unwrap_or(0));
+        self.add_to(sum.split_at_mut(hidden).1, until);
+    }
+
+    pub(crate) fn new_gate(&self, since: Instant) -> Arc<Gate> {
+        let opens_at = AtomicI64::new(i64::MAX);
+        let gate = Arc::new(Gate { since, opens_at });
+        let mut gates = self.closed_gates.lock();
+        gates.retain(|gate| Arc::strong_count(gate) > 1);
+        gates.push(Arc::clone(&gate));
+        gate
+    }
+
+    /// Opens at `position` the gates that admit the packet just written. Under contention, the next packet does.
+    pub(crate) fn open_gates(&self, arrival: Arrival, position: i64) {
+        if let Some(mut gates) = self.closed_gates.try_lock() {
+            gates.retain(|gate| {
+                let is_hidden = arrival.was_sent_before(Some(gate.since));
+                if !is_hidden {
+                    gate.opens_at.store(position, Ordering::Release);
+                }
+                is_hidden
+            });
         }
     }
 

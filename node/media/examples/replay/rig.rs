@@ -21,7 +21,7 @@ pub struct Rig {
     /// The talker's and the listener's.
     pub sockets: [UdpSocket; 2],
     pub received: [Vec<Timed>; 2],
-    start: Instant,
+    pub start: Instant,
     now_ms: u64,
     sent: u64,
 }

@@ -3,20 +3,20 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::{FRAME, FRAME_TIME, Frame};
+use super::{FRAME, Frame};
 use crate::engine::Engine;
 use crate::error::MediaError;
 use crate::g711::{self, Law};
 use crate::mix::limit_sample;
-use crate::ring::AudioRing;
+use crate::ring::{AudioRing, Gate};
 use crate::types::LegKey;
 
 /// How long a ring keeps audio. It holds a second, of which up to 300 ms lie ahead.
 const KEPT: Duration = Duration::from_millis(600);
 
-/// The sources of each channel, with the time from which each may be heard. The default is silent.
+/// The sources of each channel. The default is silent.
 #[derive(Default)]
-pub struct Tap([Vec<(Arc<AudioRing>, Instant)>; 2]);
+pub struct Tap([Vec<(Arc<AudioRing>, Arc<Gate>)>; 2]);
 
 impl Tap {
     /// How long after its end a frame should be read, so that late packets are in it.
@@ -38,7 +38,8 @@ impl Tap {
                 .iter()
                 .flatten()
                 .find(|(known, _)| Arc::ptr_eq(known, &ring));
-            (ring, known.map_or(now, |(_, since)| *since))
+            let gate = known.map_or_else(|| ring.new_gate(now), |(_, gate)| Arc::clone(gate));
+            (ring, gate)
         };
         self.0 = engine
             .rings(channels)?
@@ -50,11 +51,8 @@ impl Tap {
     pub fn read(&self, end: Instant, now: Instant) -> Option<[Frame; 2]> {
         let frames = self.0.each_ref().map(|sources| {
             let mut sums = [0; FRAME];
-            for (ring, _) in sources
-                .iter()
-                .filter(|(_, since)| *since + FRAME_TIME <= end)
-            {
-                ring.add_to(&mut sums, end);
+            for (ring, gate) in sources {
+                ring.add_gated(gate, &mut sums, end);
             }
             sums.map(|sum| g711::encode(Law::Mu, limit_sample(sum)))
         });

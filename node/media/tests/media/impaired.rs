@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use strowger_kit::sound::coder::Coder;
+use strowger_media::stream::Tap;
 use strowger_media::{Codec, RecordingChunk};
 
 use crate::rig::{LISTENER, Rig, TALKER, Timed};
@@ -205,6 +206,33 @@ fn masked_audio_is_not_recorded_however_late_it_arrives() {
                 .all(|byte| *byte == PUBLIC),
             "{stall:?}"
         );
+    }
+}
+
+#[test]
+fn masked_audio_of_a_mixed_leg_is_not_streamed() {
+    let resumed = 1_240;
+    let packets = levels(100, |ms| if ms < resumed { SECRET } else { PUBLIC });
+    for stall in [0..0, 1_160..1_260, 1_100..1_300, 900..1_250, 900..1_500] {
+        let packets = stalled(&packets, stall.clone());
+        let mut rig = Rig::new([Codec::Pcma; 2]);
+        let (engine, start) = (rig.media.engine.clone(), rig.start);
+        let at = |ms| start + Duration::from_millis(ms);
+        engine.echo(TALKER).expect("mixes");
+        rig.run(&packets, resumed);
+        let mut tap = Tap::default();
+        tap.connect(&engine, [&[TALKER], &[]], at(resumed))
+            .expect("connects");
+        for end in (resumed..1_900).step_by(20) {
+            rig.run(&packets, end + 60);
+            let [frame, _] = tap.read(at(end), at(end + 60)).expect("in time");
+            // In µ-law, the secret is below 0x80 and silence is 0xff.
+            let allowed = 0x80..=if end < 1_760 { 0xff } else { 0xc0 };
+            assert!(
+                frame.iter().all(|byte| allowed.contains(byte)),
+                "{stall:?} at {end}"
+            );
+        }
     }
 }
 
