@@ -152,6 +152,7 @@ endif
 # centre, chat, bots, gap, takeover, queue, jobs, clients, pacing, media, audio, idle or import. FROM=COMMIT adds that build to compare and idle.
 bench:
 	@packaging/setup.sh bench
+	@$(if $(filter audio,$(or $(ONLY),audio)),packaging/setup.sh pesq >/dev/null)
 	from=$(if $(FROM),$$(packaging/programs-of.sh "$(FROM)" "$(OUT)")) && \
 	$(if $(filter-out media audio,$(or $(ONLY),all)),$(BUILD) &&) \
 	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \

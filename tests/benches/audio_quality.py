@@ -44,7 +44,8 @@ the same packets in sequence with an unlimited buffer, using spandsp's loss conc
 libopus's FEC, and so does the listening phone. Opus runs at 24 kbit/s. G.711 is transcoded to \
 G.722, the others to G.711; the conference has one talker and a G.711 listener. The targets are \
 {RECORDING_MARGIN} below the reference for recordings, and {LIVE_MARGIN} for live audio on the two \
-networks that reorder."""
+networks that reorder. A 200 ms stall exceeds the conference jitter buffer, \
+so it is audible there."""
 
 SPANDSP = ctypes.CDLL("libspandsp.so.2")
 LIBOPUS = ctypes.CDLL("libopus.so.0")
