@@ -33,7 +33,10 @@ async fn place(fixture: &Fixture, from: Caller, to: &str) -> CallId {
     let Reply::Call { call, .. } = arrives(&fixture.bench, from, to).await else {
         panic!("the call to {to} is refused");
     };
-    fixture.signal(call, "ANSWER", "").await;
+    // First the callee, then the caller.
+    for _ in 0..2 {
+        fixture.signal(call, "ANSWER", "").await;
+    }
     call
 }
 
@@ -65,10 +68,8 @@ async fn a_portal_user_is_confined_to_the_own_tenure_of_one_extension() {
     let other = fixture.bench.get(&format!("/v1/calls/{call}")).await["legs"][0]["id"].take();
     for (leg, status) in [(&other, 403), (&live["leg"], 200)] {
         let hold = json!({"id": "h", "type": "call_leg", "call": live["id"], "leg": leg, "action": "hold"});
-        assert_eq!(
-            send(fixture, anna, "POST /v1/commands", hold).await.0,
-            status
-        );
+        let (code, body) = send(fixture, anna, "POST /v1/commands", hold).await;
+        assert_eq!(code, status, "{body}");
     }
     // An outside caller presents Anna's number.
     let spoofed = Caller {
