@@ -323,6 +323,8 @@ fn options() -> Options {
     options.set_max_log_file_size(16 << 20);
     // Several nodes may share a small disk.
     options.set_max_total_wal_size(64 << 20);
+    // One budget for the memtables of all column families, so that a burst of writes adds little memory.
+    options.set_db_write_buffer_size(32 << 20);
     options.set_max_background_jobs(2);
     // By default the engine silently ends the write-ahead log at the first damaged record, and
     // acknowledged entries after it would be lost without notice. In this mode only an incomplete
