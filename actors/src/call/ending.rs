@@ -14,8 +14,8 @@ use crate::limits;
 impl CallState {
     /// One leg of a bridge ended, so nobody is left at the other end: end the other leg without
     /// waiting for the commit. If it ends soon, both ends are committed together. Exceptions: a
-    /// caller who has not been connected to the agent yet, or whose agent's phone has died, goes on
-    /// waiting; a caller whose agent has hung up may be asked about the talk; a party that has just been passed
+    /// caller who has not been connected to the agent yet goes on waiting; the peer of a
+    /// dead phone; a caller whose agent has hung up may be asked about the talk; a party that has just been passed
     /// on; and a party with another call may be connecting the two.
     pub(super) fn end_peer_leg(
         &mut self,
@@ -37,7 +37,8 @@ impl CallState {
             let row = row.filter(|row| row.room().is_none());
             // After a transfer that failed, this party may be rung back.
             let row = row.filter(|row| row.transfers.iter().all(|one| one.leg != gone));
-            let row = row.filter(|row| row.requeue_target(gone, cause).is_none());
+            // After a timeout, `apply` decides between a requeue, failure treatment and a BYE.
+            let row = row.filter(|_| cause != Cause::SILENCE);
             let row = row.filter(|row| state.survey_after(row, gone, cause).is_none());
             // The far end may have connected the other party with the one in its other call.
             let row = row.filter(|row| !state.is_in_other_call(row, gone));

@@ -115,7 +115,8 @@ fn party_is_told_when_the_other_phone_has_died() {
     drop(leaving);
     drop(mute);
     for (number, call) in talks {
-        let told = call.ended(HALF_A_MINUTE);
+        // The announcement plays before the BYE.
+        let told = call.ended(HALF_A_MINUTE + SOON);
         let told = told.unwrap_or_else(|| panic!("{number}: {:?}", call.view()));
         assert!(told.ended_by_peer, "{number}: {told:?}");
     }

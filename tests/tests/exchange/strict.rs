@@ -13,8 +13,8 @@ use strowger_tests::poll::eventually;
 
 use super::apart::{SOON, answers, hears, phone, site};
 
-/// A far end that hears nothing is given up 64 · T1 after the re-INVITE.
-const UNHEARD_MAX: Duration = Duration::from_secs(40);
+/// A far end that hears nothing is given up 64 · T1 after the re-INVITE. The caller then hears an announcement.
+const UNHEARD_MAX: Duration = Duration::from_secs(50);
 
 /// How long a phone takes to answer a re-INVITE: longer than a dead node goes unnoticed.
 const SLOW: Duration = Duration::from_secs(4);

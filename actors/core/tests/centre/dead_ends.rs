@@ -1,6 +1,7 @@
 //! An answered caller whose target fails gets voicemail, the menu or an announcement.
 
 mod generated;
+mod stranded;
 
 use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{Cause, Disposition};

@@ -229,6 +229,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "routing",
         &[
             "acd/rules/survey",
+            "call/stages/party_loss",
             "call/stages/routing",
             "crm/rules/call_for_case",
             "pbx/rules/click_to_dial",

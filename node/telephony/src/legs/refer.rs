@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use strowger_actors::ports::LegEvent;
+use strowger_core::call::rules::join::OtherLeg;
 use strowger_core::ids::LegId;
 use strowger_core::pbx::transfer::TransferReport;
 use strowger_sip::message::{Replaces, Uri};
@@ -66,8 +67,17 @@ fn pass(
     (to, replaces): (&Uri, Option<&Replaces>),
     is_known: bool,
 ) {
-    let joins = replaces
-        .and_then(|dialog| find_leg(shared, dialog).or_else(|| leg_without_tag(shared, dialog)));
+    // The failed attempt is committed, so that a transferor who hangs up is recalled.
+    let unknown = shared
+        .state
+        .read()
+        .has_level(3)
+        .then_some(OtherLeg::UNKNOWN);
+    let joins = replaces.and_then(|dialog| {
+        find_leg(shared, dialog)
+            .or_else(|| leg_without_tag(shared, dialog))
+            .or(unknown)
+    });
     if replaces.is_some() && joins.is_none() && !is_known {
         let status = 481;
         return notify_progress(shared, leg, TransferReport { request, status });

@@ -166,17 +166,19 @@ pub(crate) fn probe_dialog(shared: &Shared, leg: LegId) {
     }
 }
 
-/// A far end does not know the call about which we asked. If that is the phone of an agent, it has
-/// died and started again, and the leg ends as one whose phone does not answer: the caller goes back
-/// to the queue. After an outage the agent may have hung up instead.
+/// A probe was rejected. After a 481, an agent's or called extension's phone has rebooted, and its leg ends as on a
+/// timeout: the caller is requeued or gets failure treatment. After an outage, a BYE may have been lost instead.
 pub(super) fn on_probe_rejected(shared: &Shared, leg: LegId, status: u16) {
-    let is_agents = {
+    let is_called_phone = {
         let state = shared.state.read();
         let call = shared.legs.call_of(leg);
         let row = call.and_then(|call| state.calls.get(&call)?.leg(leg));
-        row.is_some_and(|row| matches!(row.transport_role(), LegRole::Agent(_)))
+        row.is_some_and(|row| {
+            matches!(row.transport_role(), LegRole::Agent(_))
+                || state.has_level(3) && matches!(row.transport_role(), LegRole::Extension(_))
+        })
     };
-    if status == 481 && is_agents {
+    if status == 481 && is_called_phone {
         shared.legs.with_entry(leg, |entry| {
             if !entry.doubted {
                 entry.refused = Some(Cause::SILENCE);

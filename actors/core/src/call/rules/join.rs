@@ -33,6 +33,14 @@ pub struct OtherLeg {
     pub leg: LegId,
 }
 
+impl OtherLeg {
+    /// A consultation dialog that has ended or never existed. A transfer to it fails with 481.
+    pub const UNKNOWN: Self = Self {
+        call: CallId(0),
+        leg: LegId(0),
+    };
+}
+
 /// These two parties cannot be connected.
 const DECLINED: Cause = Cause {
     status: 603,

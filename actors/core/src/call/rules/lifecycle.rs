@@ -402,6 +402,7 @@ impl State {
         if !self.is_leg_live(id, leg_id) {
             return;
         }
+        self.extend_recall_window(id, leg_id, cause);
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };

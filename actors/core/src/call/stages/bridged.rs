@@ -92,8 +92,8 @@ impl State {
         }
     }
 
-    /// One of two parties that talked has hung up. The call ends, unless the other one was passed on, or is
-    /// asked about the talk.
+    /// One leg of a bridge has ended. The call ends, unless the other party gets a recall, a requeue, failure
+    /// treatment or a survey.
     fn talk_over(&mut self, id: CallId, leg: &LegRow) {
         let Some(call) = self.calls.get_mut(&id) else {
             return;
@@ -111,6 +111,7 @@ impl State {
         call.talk_ended_at = call.answered_at.map(|answered| ended_at.max(answered));
         let goes_on = self.transferor_left(id, leg.id)
             || self.requeue_after_phone_loss(id, leg)
+            || self.treat_party_loss(id, leg).is_some()
             || self.try_start_survey(id, leg);
         if !goes_on {
             self.clear_call(id, ending);

@@ -13,7 +13,7 @@ use crate::site::{Script, Site};
 use crate::state::State;
 
 impl CallRow {
-    fn needs_failure_treatment(&self) -> bool {
+    pub(super) fn needs_failure_treatment(&self) -> bool {
         let is_answered = self.caller().is_some_and(|leg| {
             self.is_served_leg(leg)
                 && leg.seen == ObservedLegState::Answered
@@ -67,7 +67,7 @@ impl State {
     }
 
     /// Releases everything but the caller, who hears `what`. `None` if the call gets no announcement.
-    fn play_failure(
+    pub(super) fn play_failure(
         &mut self,
         id: CallId,
         what: Announcement,

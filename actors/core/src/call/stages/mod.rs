@@ -13,6 +13,7 @@ pub(crate) mod connect;
 pub(crate) mod error_tone;
 pub(crate) mod failure;
 pub(crate) mod missing_audio;
+mod party_loss;
 pub(crate) mod playback;
 pub(crate) mod ringing;
 pub(crate) mod routing;

@@ -187,6 +187,30 @@ impl State {
         call.is_transferring() && !(prefers_voicemail && is_blind)
     }
 
+    /// A transferor who hangs up without having resumed the call after a failed transfer is recalled, however long
+    /// ago it failed. Must run before the ending leg's hold state is cleared.
+    pub(crate) fn extend_recall_window(&mut self, id: CallId, leg: LegId, cause: Cause) {
+        let now = self.meta.now;
+        let is_left_on_hold = self.calls.get(&id).is_some_and(|call| {
+            let holds = call
+                .leg(leg)
+                .is_some_and(|row| row.held && row.want == DesiredLegState::Answer);
+            holds
+                && call.transfers.last().is_some_and(|last| {
+                    last.leg == leg
+                        && last.had_no_effect()
+                        && call.held_since.is_some_and(|since| since <= last.since)
+                })
+        });
+        if is_left_on_hold
+            && cause != Cause::SILENCE
+            && self.has_level(3)
+            && let Some(last) = self.last_transfer(id)
+        {
+            last.since = now;
+        }
+    }
+
     /// The last transfer of a call.
     pub(crate) fn last_transfer(&mut self, id: CallId) -> Option<&mut Transfer> {
         self.calls.get_mut(&id)?.transfers.last_mut()
