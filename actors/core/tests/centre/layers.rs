@@ -235,6 +235,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "pbx/rules/click_to_dial",
             "training/rules/start",
             "pbx/rules/no_answer",
+            "pbx/rules/room_transfer",
             "pbx/rules/transfer_completion",
         ],
     ),

@@ -110,6 +110,7 @@ mod retention;
 mod reviews;
 mod ring_group;
 mod room;
+mod room_transfer;
 mod routes;
 mod say;
 mod secret;

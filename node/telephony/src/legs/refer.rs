@@ -31,7 +31,9 @@ pub(super) fn on_refer(
         let told = row.and_then(|row| row.transfer_report_for(leg));
         let is_known = told.is_some_and(|told| told.request == request);
         let may = row.is_some_and(|row| {
-            state.can_transfer(row, leg) && row.leg(leg).is_some_and(|leg| leg.external.is_none())
+            let is_into_room = replaces.is_some() && state.can_transfer_seat(row, leg);
+            (is_into_room || state.can_transfer(row, leg))
+                && row.leg(leg).is_some_and(|leg| leg.external.is_none())
         });
         (is_known, may)
     };

@@ -100,6 +100,16 @@ impl State {
         (id, consult): (CallId, CallId),
         by: &Extension,
     ) -> Result<(), Rejection> {
+        // A room is always the transfer target.
+        let is_room = self
+            .calls
+            .get(&id)
+            .is_some_and(|call| self.transfer_room(call).is_some());
+        let (id, consult) = if is_room {
+            (consult, id)
+        } else {
+            (id, consult)
+        };
         let (row, _) = self.call_and_agent(tenant, consult, None)?;
         let mut live = row.legs.iter().filter(|leg| leg.is_live());
         let own = live.find(|leg| self.party_at(row, leg).extension.as_ref() == Some(by));

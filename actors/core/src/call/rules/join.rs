@@ -125,6 +125,9 @@ impl State {
         let Some(call) = self.calls.get(&other.call) else {
             return String::new();
         };
+        if let Some(room) = self.transfer_room(call) {
+            return room.to_owned();
+        }
         if let Some(slot) = call.reserved_slot() {
             return slot.to_owned();
         }
@@ -176,6 +179,9 @@ impl State {
         let (Some(call), Some(consult)) = (self.calls.get(&id), self.calls.get(&other.call)) else {
             return Err(Cause::NO_DIALOG);
         };
+        if self.transfer_room(consult).is_some() {
+            return self.transfer_into_room((id, leg), (other.call, other.leg));
+        }
         if !self.can_transfer(consult, other.leg) {
             let calls = consult
                 .caller()
@@ -375,6 +381,33 @@ impl State {
         self.clear_call(id, ending);
     }
 
+    /// Runs a REFER on a room leg as a transfer of the other call into the room, and returns its outcome. `None` if
+    /// the other dialog does not exist.
+    fn refer_from_room(&mut self, seat: OtherLeg, other: OtherLeg) -> Option<Cause> {
+        let room = self.calls.get(&seat.call)?;
+        let call = self
+            .calls
+            .get(&other.call)
+            .filter(|call| call.tenant == room.tenant && !call.is_over())?;
+        let own = call.leg(other.leg).filter(|leg| leg.is_live())?;
+        let may = call.room().is_none()
+            && self.can_transfer(call, other.leg)
+            && self.is_same_party((room, room.leg(seat.leg)?), (call, own));
+        if !may {
+            return Some(DECLINED);
+        }
+        self.handle_refer(
+            other.call,
+            (other.leg, 0),
+            String::new(),
+            TransferMode::There(seat),
+        );
+        match self.transfer_progress(other.call)? {
+            TransferProgress::Over(cause) | TransferProgress::Returns(cause) => Some(cause),
+            TransferProgress::Rings => None,
+        }
+    }
+
     /// The far end of a leg passes on the party it talks with: to a number, or to the party that it
     /// has asked in another call. A request that cannot be carried out is kept as well, so that its
     /// sender is told.
@@ -395,6 +428,24 @@ impl State {
             return;
         }
         let by = self.party_at(call, row);
+        if let TransferMode::There(other) = asks
+            && self.can_transfer_seat(call, leg)
+        {
+            let seat = OtherLeg { call: id, leg };
+            let to = self.consulted_number(seat);
+            let outcome = self
+                .refer_from_room(seat, other)
+                .unwrap_or(Cause::NO_DIALOG);
+            if let Some(room) = self.calls.get_mut(&id) {
+                room.record_room_refer(Transfer {
+                    request,
+                    progress: TransferProgress::Over(outcome),
+                    consult: (outcome == Cause::NORMAL).then_some(other.call),
+                    ..Transfer::new(leg, by.number, to, now)
+                });
+            }
+            return;
+        }
         let may = self.can_transfer(call, leg);
         let to = match asks {
             TransferMode::There(other) => self.consulted_number(other),

@@ -19,6 +19,7 @@ pub(crate) mod reachability;
 pub(crate) mod registrations;
 pub mod ring_group;
 pub(crate) mod ring_phones;
+pub(crate) mod room_transfer;
 pub(crate) mod station;
 pub mod transfer;
 pub(crate) mod transfer_completion;

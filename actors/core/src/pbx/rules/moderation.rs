@@ -59,8 +59,8 @@ impl State {
         Some(())
     }
 
-    /// A party has left a room, perhaps as its last moderator.
-    pub(crate) fn vacate_seat(&mut self, id: CallId, leg: LegId) -> Option<()> {
+    /// A party has left a room, perhaps as its last moderator. `end_with_moderator` applies only if `may_end`.
+    pub(crate) fn vacate_seat(&mut self, id: CallId, leg: LegId, may_end: bool) -> Option<()> {
         let spec = self.current_room(id).cloned().unwrap_or_default();
         let until = self.meta.now.plus(limits::FINAL_PROMPT_MS);
         let room = self.calls.get_mut(&id)?.moderation_mut()?;
@@ -72,13 +72,13 @@ impl State {
         for seat in room.participants_mut() {
             // No microphone opens unannounced.
             seat.is_muted |= was_all_muted;
-            if spec.end_with_moderator {
+            if may_end && spec.end_with_moderator {
                 (seat.prompt, seat.leaves_by) = (Some(Announcement::RoomEnded), Some(until));
             } else if spec.wait_for_moderator {
                 seat.prompt = Some(Announcement::RoomWaiting);
             }
         }
-        if spec.end_with_moderator {
+        if may_end && spec.end_with_moderator {
             self.set_deadline(until, Deadline::Call(id));
         }
         Some(())

@@ -337,7 +337,7 @@ impl State {
     }
 
     /// The first party of a call goes on in the call of a room, and its own call is over.
-    fn join_room(&mut self, (id, leg): (CallId, LegId), other: CallId) {
+    pub(crate) fn join_room(&mut self, (id, leg): (CallId, LegId), other: CallId) {
         let now = self.meta.now;
         let role = self.calls.get(&id).and_then(|call| {
             let leg = call.leg(leg)?;
@@ -390,7 +390,7 @@ impl State {
 
     /// A party has left a conference room. The last one that stays hears music.
     pub(crate) fn party_left_room(&mut self, id: CallId, leg: &LegRow) {
-        self.vacate_seat(id, leg.id);
+        self.vacate_seat(id, leg.id, true);
         let now = self.meta.now;
         let has_tones = self.has_tones(id);
         let Some(call) = self.calls.get_mut(&id) else {
