@@ -110,8 +110,9 @@ impl Reader {
         }
         Ok(state.tenures(&access.tenant).succession(number, u64::MAX).map(|_| {
             format!(
-                "extension {number} had another holder: its forwarding is cleared, and the portal hides earlier calls and \
-                 voicemail. Phones can still play that voicemail; review it with `strowger voicemail show {number}`"
+                "extension {number} had another holder: its forwarding, greetings and any voicemail PIN set by phone are \
+                 cleared. Earlier calls and voicemail are hidden from the new user; review the \
+                 voicemail with `strowger voicemail show {number}`"
             )
         }))
     }

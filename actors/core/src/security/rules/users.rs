@@ -66,6 +66,7 @@ impl State {
             && self.tenures(tenant).succession(extension, id).is_some()
         {
             self.store_forwarding(ForwardingRow::new(tenant.clone(), extension.clone()));
+            self.reset_mailbox_for_successor(&(tenant.clone(), extension.clone()));
         }
         self.event(
             "user.added",

@@ -33,7 +33,9 @@ impl State {
 
     /// The messages in an extension's own box and in those that it shares.
     pub fn mwi_counts(&self, (tenant, extension): &TenantKey<Extension>) -> VoicemailCounts {
-        let mut total = self.voicemail_counts(&(tenant.clone(), extension.as_str().into()));
+        let own = (tenant.clone(), MailboxName::from(extension.as_str()));
+        let mut total =
+            self.voicemail_counts_from(&own, self.first_own_voicemail(&own).unwrap_or(0));
         let shared = self
             .site(tenant)
             .map(|site| site.mailboxes.shared_with(extension));

@@ -53,10 +53,49 @@ impl State {
         self.rows_in(key).filter(|row| row.is_message())
     }
 
+    /// The lowest message id that the box's portal user may hear, if that user has a predecessor (level 3).
+    pub(crate) fn first_own_voicemail(&self, key: &TenantKey<MailboxName>) -> Option<u64> {
+        let (tenures, extension) = (self.tenures(&key.0), Extension::from(key.1.as_str()));
+        // Spares most boxes the scan of all users.
+        tenures.succession(&extension, u64::MAX)?;
+        let user = self.users.values().find(|user| {
+            user.access.tenant == key.0 && user.access.extension.as_ref() == Some(&extension)
+        })?;
+        tenures.succession(&extension, user.id)
+    }
+
+    /// Clears the PIN and greetings for a new portal user. Messages stay in the box for administrators, because no
+    /// rollback could restore them.
+    pub(crate) fn reset_mailbox_for_successor(&mut self, owner: &TenantKey<Extension>) {
+        self.voicemail_pins.remove(owner);
+        let mailbox = (owner.0.clone(), MailboxName::from(owner.1.as_str()));
+        let complete = self.rows_in(&mailbox).filter(|row| row.ended_at.is_some());
+        let keys: Vec<VoicemailKey> = complete.map(VoicemailRow::key).collect();
+        for key in keys {
+            // `get_mut` marks the row as changed, which refreshes MWI.
+            if self
+                .messages
+                .get_mut(&key)
+                .is_some_and(|row| row.is_greeting)
+            {
+                self.delete_voicemail(&key);
+            }
+        }
+    }
+
     /// How many messages a mailbox has.
     pub fn voicemail_counts(&self, key: &TenantKey<MailboxName>) -> VoicemailCounts {
+        self.voicemail_counts_from(key, 0)
+    }
+
+    /// The same, from this message id on.
+    pub(crate) fn voicemail_counts_from(
+        &self,
+        key: &TenantKey<MailboxName>,
+        first: u64,
+    ) -> VoicemailCounts {
         let (mut new, mut heard) = (0, 0);
-        for row in self.voicemails_in(key) {
+        for row in self.voicemails_in(key).filter(|row| row.id.0 >= first) {
             match row.heard_at {
                 None => new += 1,
                 Some(_) => heard += 1,
@@ -439,7 +478,10 @@ impl State {
                 }
                 let row = self.messages.get(key);
                 let has_room = row.is_none_or(|row| self.takes_messages(&mailbox, &row.from));
-                if mailbox.1 == key.1 || !has_room {
+                let would_be_hidden = self
+                    .first_own_voicemail(&mailbox)
+                    .is_some_and(|first| key.2.0 < first);
+                if mailbox.1 == key.1 || !has_room || would_be_hidden {
                     let what = format!("the mailbox {} does not take it", mailbox.1);
                     return Err(Rejection::Conflict(what));
                 }

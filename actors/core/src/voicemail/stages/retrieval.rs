@@ -249,9 +249,14 @@ impl State {
             .boxes()
             .map(|name| (call.tenant.clone(), name.clone()))
             .collect();
+        let first = self
+            .first_own_voicemail(&(call.tenant.clone(), collecting.mailbox.clone()))
+            .filter(|_| !collecting.is_member)
+            .unwrap_or(0);
         let (new, heard): (Vec<_>, Vec<_>) = keys
             .iter()
             .flat_map(|key| self.voicemails_in(key))
+            .filter(|message| message.mailbox != collecting.mailbox || message.id.0 >= first)
             .partition(|message| message.heard_at.is_none());
         let count = |messages: usize| u16::try_from(messages).unwrap_or(u16::MAX);
         let words = VoicemailPrompt::Count {

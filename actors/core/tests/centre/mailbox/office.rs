@@ -3,6 +3,8 @@
 use strowger_core::crm::interaction::Channel;
 use strowger_core::ivr::flow::ExpectedInput;
 use strowger_core::ivr::flow::dtmf::{CollectedInput, DigitCollector};
+use strowger_core::security::access::{Role, TokenSpec};
+use strowger_core::security::user::{NewUser, UserChange};
 use strowger_core::state::command::Action;
 
 use super::*;
@@ -362,4 +364,58 @@ fn a_short_message_is_delivered_if_its_node_dies_before_screening() {
         (1, 0),
         "a late verdict changes nothing"
     );
+}
+
+fn add_portal_user(world: &mut World, name: &str) {
+    let access = TokenSpec {
+        tenant: tenant(),
+        name: name.to_owned(),
+        role: Role::User,
+        agent: None,
+        queues: [].into(),
+        hash: [1; 32],
+        client: None,
+        is_client_admin: false,
+        extension: Some("1002".into()),
+    };
+    let new = Box::new(NewUser {
+        access,
+        agent_number: None,
+    });
+    assert_eq!(world.propose(Command::UserAdd(new)), Reply::Done);
+}
+
+#[test]
+fn the_next_portal_user_inherits_no_message_pin_or_greeting() {
+    let mut site = house();
+    site.agents.remove(&"bob".into());
+    let mut world = World::with_site(site);
+    world.register("1002", "desk", 3_600);
+    add_portal_user(&mut world, "pat");
+    leaves_message(&mut world, "1005", "*1002", 3_000);
+    record_greeting(&mut world, '4');
+    let call = world.call("1002", "*97");
+    enter(&mut world, call, "052580#2580#");
+    world.leaves(call);
+    let revision = world.state(|state| state.users["pat"].revision);
+    world.propose(Command::UserChange {
+        name: "pat".to_owned(),
+        revision,
+        change: UserChange::Remove,
+    });
+    add_portal_user(&mut world, "zoe");
+    assert!(!accepts_pin(&mut world, "2580"));
+    assert_eq!(
+        greeting(&mut world, "*1002"),
+        words([VoicemailPrompt::Greeting])
+    );
+    leaves_message(&mut world, "1006", "*1002", 3_000);
+    let call = world.call("1002", "*97");
+    assert!(says(
+        &world,
+        call,
+        &VoicemailPrompt::Count { new: 1, heard: 0 }
+    ));
+    let mwi = world.state(|state| state.mwi_counts(&(tenant(), "1002".into())).new);
+    assert_eq!((mwi, counts(&world, "1002")), (1, (2, 0)));
 }
