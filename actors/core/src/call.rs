@@ -534,7 +534,7 @@ pub struct CallRow {
     /// Prompts that they have heard there: each has a number of its own in the call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub prompts: u32,
-    /// The path to the menu that the caller returns to if the chosen target fails.
+    /// The path to the menu or voicemail box that the caller returns to if the chosen target fails.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub return_path: Vec<crate::site::Script>,
     /// When the caller last returned there.

@@ -113,10 +113,11 @@ impl State {
         let now = self.meta.now;
         let call = self.calls.get(&id)?;
         let (menu, before) = call.return_path.split_last()?;
-        let exists = self
-            .site(&call.tenant)?
-            .scripts()
-            .any(|script| script == *menu);
+        let site = self.site(&call.tenant)?;
+        let exists = site.scripts().any(|script| script == *menu)
+            || menu
+                .mailbox()
+                .is_some_and(|name| site.mailboxes.all.contains_key(name));
         if !(exists && call.is_ringing() && call.needs_failure_treatment()) {
             return None;
         }

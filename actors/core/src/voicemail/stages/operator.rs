@@ -47,6 +47,8 @@ impl State {
         self.record_menu_choice(id, "0".to_owned());
         if let Some(call) = self.calls.get_mut(&id) {
             call.track_menu_visit(None, now);
+            // One return per digit, so a silent caller cannot loop.
+            call.return_path = vec![Script::Mailbox(deposit.mailbox.clone())];
         }
         if self.route_to_target(id, &operator).is_some() {
             // The operator cannot be rung, so the caller may still leave a message.

@@ -419,3 +419,24 @@ fn the_next_portal_user_inherits_no_message_pin_or_greeting() {
     let mwi = world.state(|state| state.mwi_counts(&(tenant(), "1002".into())).new);
     assert_eq!((mwi, counts(&world, "1002")), (1, (2, 0)));
 }
+
+#[test]
+fn a_busy_or_unanswered_operator_returns_the_caller_to_the_box() {
+    let mut site = house();
+    site.mailboxes.operator = Some(Target::Extension("1003".into()));
+    for is_busy in [true, false] {
+        let mut world = World::with_site(site.clone());
+        world.register("1003", "desk", 3_600);
+        let call = world.call(CUSTOMER, "1002");
+        enter(&mut world, call, "0");
+        assert!(!is_in(&world, call, "1002"));
+        if is_busy {
+            world.ends(call, world.leg_at(call, "sip:1003@desk"), Cause::BUSY);
+        } else {
+            world.advance(limits::EXTENSION_RING_MS);
+        }
+        assert!(is_in(&world, call, "1002"));
+        answers(&mut world, call, MenuAnswer::Silence);
+        assert!(world.row(call).caller_recording().is_some());
+    }
+}
