@@ -8,7 +8,9 @@ use strowger_core::ids::{CallId, LegId};
 use strowger_core::ivr::speech::{Announcement, DtmfDigit};
 use strowger_core::limits;
 use strowger_core::pbx::follow_me::{FollowMeChange, FollowMeError};
-use strowger_core::site::{CallbackOrder, NumberSpec, RingGroupSpec, RingOrder, Site, Target};
+use strowger_core::site::{
+    CallbackOrder, MailboxOwner, MailboxSpec, NumberSpec, RingGroupSpec, RingOrder, Site, Target,
+};
 use strowger_core::state::command::{Action, Observation, Rejection, Reply};
 
 use crate::harness::{World, agent_spec, says_nothing, tenant};
@@ -373,4 +375,24 @@ fn a_callback_waits_for_a_trunk_and_for_the_agents_confirmation() {
     assert_eq!(called(&world, call), [A1]);
     press(&mut world, call, mobile, '1');
     assert_eq!(called(&world, call), ["sip:1005@desk", A1]);
+}
+
+#[test]
+fn a_failed_forward_to_a_mobile_reaches_voicemail() {
+    for is_busy in [true, false] {
+        let mut world = office(|site| {
+            let spec = MailboxSpec::for_owner(MailboxOwner::Extension("1008".into()));
+            site.mailboxes.all.insert("1008".into(), spec);
+        });
+        dial_code(&mut world, "*7395550");
+        let call = world.call("1005", "1008");
+        world.advance(limits::NO_ANSWER_MS);
+        assert_eq!(called(&world, call), [A1]);
+        if is_busy {
+            reject(&mut world, call, A1, 486);
+        } else {
+            world.advance(limits::EXTENSION_RING_MS);
+        }
+        assert_eq!(world.row(call).mailbox(), Some(&"1008".into()));
+    }
 }

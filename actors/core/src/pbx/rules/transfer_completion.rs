@@ -356,8 +356,32 @@ impl State {
 
     /// Nobody answers a call that rings. It ends, unless its party was passed on and comes back.
     pub(crate) fn end_or_recall(&mut self, id: CallId, ending: (Disposition, Cause)) {
-        if !self.recall_transfer(id, ending.1) {
+        if !self.reach_forwarders_mailbox(id) && !self.recall_transfer(id, ending.1) {
             self.fail_call(id, ending);
         }
+    }
+
+    /// After conditional forwarding to an outside number has failed, the forwarding extension's voicemail answers.
+    fn reach_forwarders_mailbox(&mut self, id: CallId) -> bool {
+        let call = self.calls.get(&id);
+        let Some(call) = call.filter(|call| self.has_level(3) && call.may_forward()) else {
+            return false;
+        };
+        let last = call.legs.iter().rfind(|leg| !leg.is_monitor());
+        let failed = last.filter(|leg| {
+            matches!(leg.role, LegRole::Trunk(..))
+                && leg.answered_at.is_none()
+                && leg.started_at >= call.ringing_since()
+        });
+        let Some(forwarded) = failed.and_then(|leg| leg.forwarded.as_ref()) else {
+            return false;
+        };
+        let (tenant, forwarders) = (call.tenant.clone(), forwarded.forwarders());
+        forwarders.into_iter().rev().any(|one| {
+            let ForwardReason::Set(when) = one.why else {
+                return false;
+            };
+            self.reach_mailbox(id, &(tenant.clone(), one.by), when)
+        })
     }
 }
