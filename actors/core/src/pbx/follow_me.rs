@@ -53,9 +53,9 @@ pub enum FollowMeError {
     /// A number is listed twice.
     #[error("duplicate Follow Me number {0}")]
     Duplicate(String),
-    /// A number leads to no phone.
+    /// A number leads to no phone, or is barred.
     #[error(
-        "invalid Follow Me number \"{0}\": use another extension, or an outside number that this one can dial"
+        "invalid Follow Me number \"{0}\": use another extension, or an outside number that has a route and is not barred"
     )]
     Number(String),
     /// The delay is out of range.

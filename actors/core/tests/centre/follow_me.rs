@@ -9,7 +9,8 @@ use strowger_core::ivr::speech::{Announcement, DtmfDigit};
 use strowger_core::limits;
 use strowger_core::pbx::follow_me::{FollowMeChange, FollowMeError};
 use strowger_core::site::{
-    CallbackOrder, MailboxOwner, MailboxSpec, NumberSpec, RingGroupSpec, RingOrder, Site, Target,
+    CallbackOrder, MailboxOwner, MailboxSpec, NumberRule, NumberSpec, RingGroupSpec, RingOrder,
+    Site, Target,
 };
 use strowger_core::state::command::{Action, Observation, Rejection, Reply};
 
@@ -395,4 +396,14 @@ fn a_failed_forward_to_a_mobile_reaches_voicemail() {
         }
         assert_eq!(world.row(call).mailbox(), Some(&"1008".into()));
     }
+}
+
+#[test]
+fn a_barred_number_is_rejected() {
+    let mut world = office(|site| site.tariff.numbers = vec![NumberRule::deny("")]);
+    let why = FollowMeError::Number(MOBILE.to_owned());
+    assert_eq!(
+        set(&mut world, "1008", &[MOBILE], 0),
+        Reply::Refused(Rejection::FollowMe(why))
+    );
 }

@@ -8,6 +8,7 @@ use crate::ids::{CallId, Extension};
 use crate::limits;
 use crate::pbx::dial_plan::{Destination, FeatureCode, route};
 use crate::pbx::follow_me::{FollowMe, FollowMeChange, FollowMeError, FollowMeRing};
+use crate::security::spending::Limit;
 use crate::site::Site;
 use crate::state::command::Rejection;
 use crate::state::{Deadline, State, TenantKey};
@@ -33,9 +34,13 @@ impl State {
             let site = self
                 .site(&key.0)
                 .filter(|_| to.len() <= limits::FORWARD_BYTES);
+            let is_barred = |number: &str| {
+                let limit = self.predict_limit(&key.0, &from, number);
+                matches!(limit, Some((_, Limit::Numbers)))
+            };
             let destination = site.map(|site| route(site, |_| true, &from, to));
             matches!(&destination, Some(Destination::Extension(other)) if *other != key.1)
-                || matches!(&destination, Some(Destination::Trunk { .. }))
+                || matches!(&destination, Some(Destination::Trunk { number, .. }) if !is_barred(number))
         };
         // A list that a site change has invalidated can still be turned off.
         if (next.enabled || next.numbers != row.follow_me.numbers)
