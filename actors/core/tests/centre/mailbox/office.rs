@@ -149,9 +149,9 @@ fn kept_messages_outlast_retention_but_not_erasure() {
     assert!(says(&world, call, &VoicemailPrompt::Kept));
     world.leaves(call);
     world.advance(limits::DAY_MS + 2 * limits::EVENTS_PRUNE_EVERY_MS);
-    assert_eq!((counts(&world, "1002"), sounds(&world)), ((2, 0), 2));
+    assert_eq!((counts(&world, "1002"), sounds(&world)), ((0, 2), 2));
     erase_as_previewed(&mut world, "lee");
-    assert_eq!(counts(&world, "1002"), (1, 0));
+    assert_eq!(counts(&world, "1002"), (0, 1));
     let message = world.state(|state| state.messages.values().next().expect("kept").id);
     world.propose(Command::Message {
         tenant: tenant(),

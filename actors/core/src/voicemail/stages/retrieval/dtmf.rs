@@ -122,6 +122,7 @@ impl State {
                 );
             }
             (Some('6'), _) if self.has_level(3) => {
+                self.mark_voicemail_heard(&message);
                 if let Some(row) = self.messages.get_mut(&message) {
                     row.is_kept = true;
                 }
