@@ -23,6 +23,11 @@ pub(super) fn change(
             && !matches!(&destination, Destination::Extension(other) if other.as_str() != user.extension)
         {
             user.notes.push(format!("Follow Me number \"{written:.40}\" ignored: it matches no other extension and no route"));
+        } else if matches!(&destination, Destination::Trunk { number, .. } if is_barred(site, &from, number))
+        {
+            user.notes.push(format!(
+                "Follow Me number \"{written:.40}\" ignored: it is barred"
+            ));
         } else if !numbers.contains(&to) {
             numbers.push(to);
         }
@@ -43,4 +48,18 @@ pub(super) fn change(
         return None;
     }
     Some(change)
+}
+
+fn is_barred(site: &Site, from: &Caller, number: &str) -> bool {
+    let Some(spec) = from
+        .extension
+        .as_ref()
+        .and_then(|own| site.extensions.get(own))
+    else {
+        return false;
+    };
+    let (rules, number) = (&site.tariff.numbers, site.normalize_number(number));
+    let client = spec.client.as_ref().and_then(|name| site.clients.get(name));
+    !spec.limits.allows_number(rules, &number, true)
+        || client.is_some_and(|client| !client.limits.allows_number(rules, &number, false))
 }
