@@ -82,6 +82,27 @@ impl Office {
     }
 }
 
+/// A digit counts only once the answer is committed, which is when the prompt starts.
+fn answer_and_await_commit(office: &Office, mobile: &Call) {
+    mobile.answer();
+    eventually(SOON, "the answer is committed", || {
+        let api = office.cluster.any_api();
+        let call = api
+            .list("/v1/calls")?
+            .into_iter()
+            .find(|call| call["to"] == "1013")?;
+        let call = api
+            .get(&format!("/v1/calls/{}", call["id"].as_str()?))
+            .ok()?
+            .json;
+        call["legs"]
+            .as_array()?
+            .iter()
+            .any(|leg| leg["codec"].is_string())
+            .then_some(())
+    });
+}
+
 fn accept(mobile: &Call) {
     assert_eq!(
         mobile.info("application/dtmf-relay", "Signal=1\r\nDuration=100\r\n"),
@@ -162,8 +183,7 @@ fn follow_me_survives_a_node_kill() {
         dials(&office.cluster, &office.desk, "*2195550123");
         let [call, _, mut mobile] = office.call("1013");
         if is_confirming {
-            mobile.answer();
-            assert!(mobile.answered(SOON));
+            answer_and_await_commit(&office, &mobile);
         }
         office
             .cluster
@@ -174,8 +194,7 @@ fn follow_me_survives_a_node_kill() {
                 .carrier
                 .incoming(1, SOON)
                 .expect("the mobile is redialled");
-            mobile.answer();
-            assert!(mobile.answered(SOON));
+            answer_and_await_commit(&office, &mobile);
         }
         accept(&mobile);
         finish(&[call, desk, mobile]);
