@@ -198,6 +198,16 @@ pub(super) fn hear_each_other(page: &mut Browser, phone: &Baresip) {
     });
 }
 
+/// The browser's echo canceller may take the fake microphone's beep for an echo of the phone's tone, so it is off.
+pub(super) fn start_softphone(page: &mut Browser) {
+    page.run(
+        "{ const devices = navigator.mediaDevices, open = devices.getUserMedia.bind(devices);
+           const audio = { echoCancellation: false, noiseSuppression: false, autoGainControl: false };
+           devices.getUserMedia = () => open({ audio });
+           document.getElementById('phone-on').click() }",
+    );
+}
+
 #[test]
 fn page_is_a_phone_and_talks_on_while_a_node_dies() {
     let Some(program) = browser::install() else {
@@ -216,7 +226,7 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
     });
     assert!(phone.registers(SOON), "{}", phone.log());
     let mut page = page(&cluster, &program);
-    page.run("document.getElementById('phone-on').click()");
+    start_softphone(&mut page);
     let state = "document.getElementById('phone-state').textContent";
     eventually(SOON, "the page is a phone", || {
         (page.run(state) == "ready").then_some(())

@@ -270,7 +270,7 @@ fn call_agent_at_home(blocks_udp: bool) {
         token.trim()
     ));
     page.shows(SOON, "Signed out");
-    page.run("document.getElementById('phone-on').click()");
+    crate::agent_page::start_softphone(&mut page);
     eventually(SOON, "the softphone registers", || {
         cluster
             .any_api()
