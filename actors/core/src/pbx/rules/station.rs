@@ -2,9 +2,9 @@
 //! that the state of an agent is known without a search. And which agent sits at which extension.
 
 use crate::acd::agent::AgentRow;
+use crate::call::{CallRow, Caller, LegRole, LegRow};
 use crate::ids::{AgentId, CallId, Extension, TenantId};
 use crate::ivr::speech::Language;
-use crate::call::{CallRow, Caller, LegRole, LegRow};
 use crate::pbx::dial_plan::{Destination, FeatureCode};
 use crate::security::user::UserRow;
 use crate::site::Site;
