@@ -78,6 +78,16 @@ fn sealed_levels_replay_to_their_golden_hashes() {
     }
 }
 
+#[test]
+fn an_ignored_dtmf_digit_keeps_its_level_2_hash() {
+    let (text, mut copy) = (include_str!("ignored-dtmf.log"), Copy::new());
+    for line in text.lines().filter(|line| line.starts_with("entry ")) {
+        apply(&mut copy, line);
+    }
+    let hash = format!("hash {}", hex(&copy.machine.state_hash()));
+    assert_eq!(text.lines().last(), Some(hash.as_str()));
+}
+
 /// A captured run, ready for a golden log.
 struct Run {
     text: String,

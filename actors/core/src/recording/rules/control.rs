@@ -248,7 +248,8 @@ impl State {
     pub(crate) fn handle_recording_opt_out(&mut self, id: CallId, key: DtmfDigit) -> bool {
         let call = self.calls.get(&id);
         let refuses = call.is_some_and(|call| self.is_recording_opt_out_digit(call, key));
-        refuses && self.opt_out_of_recording(id)
+        // The sealed levels rewrite the row for any digit, and the state hash covers writes.
+        self.calls.get_mut(&id).is_some() && refuses && self.opt_out_of_recording(id)
     }
 
     /// Deletes a call's recording, and prevents another.
