@@ -181,6 +181,10 @@ impl<'w> Accounts<'w> {
                 if self.first_level > 1 || wanted.wait_ms != contact.wait_ms {
                     wanted.wait_ms = record.first_wait().map_or(0, |wait| wait.ms);
                 }
+                // Only the contact names a voicemail.
+                if contact.message.is_some() {
+                    (wanted.channel, wanted.message) = (Channel::Message, contact.message);
+                }
                 Some(wanted)
             });
             if wanted.as_ref() != Some(contact) {
