@@ -1,0 +1,1 @@
+//! The reporting database: a derived, disposable copy of the history, for SQL and search.
