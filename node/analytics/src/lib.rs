@@ -1,1 +1,3 @@
 //! The reporting database: a derived, disposable copy of the history, for SQL and search.
+
+pub mod feed;
