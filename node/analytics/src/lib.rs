@@ -1,3 +1,5 @@
 //! The reporting database: a derived, disposable copy of the history, for SQL and search.
 
 pub mod feed;
+
+pub mod tables;

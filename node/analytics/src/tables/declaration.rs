@@ -1,0 +1,156 @@
+//! What a reporting table declares. Both DDLs, the scoped views and the reference page derive from it.
+
+use strowger_core::ports::Table;
+
+/// A reporting table.
+#[derive(Debug)]
+pub struct TableDecl {
+    /// Its SQL name.
+    pub name: &'static str,
+    /// What a row is, in Markdown.
+    pub doc: &'static str,
+    /// The replicated tables that project to it.
+    pub sources: &'static [Table],
+    /// Who sees a row.
+    pub scope: Scope,
+    /// Its secondary indexes. None is unique, since the feed replaces source rows in any order.
+    pub indexes: &'static [Index],
+    /// Its columns, all nullable.
+    pub columns: &'static [Column],
+}
+
+/// A column.
+#[derive(Debug)]
+pub struct Column {
+    /// Its SQL name.
+    pub name: &'static str,
+    /// Its type.
+    pub kind: Type,
+    /// What a restricted viewer must not see in it.
+    pub sensitivity: Sensitivity,
+    /// Its meaning, in Markdown.
+    pub doc: &'static str,
+}
+
+/// A secondary index.
+#[derive(Debug)]
+pub struct Index {
+    /// Its columns.
+    pub columns: &'static [&'static str],
+    /// It omits the rows whose first column is NULL.
+    pub is_sparse: bool,
+}
+
+/// A column's type.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Type {
+    /// Text.
+    Text,
+    /// A 64-bit integer.
+    Integer,
+    /// A floating-point number.
+    Real,
+    /// True or false.
+    Boolean,
+    /// An instant.
+    Time,
+    /// A calendar day.
+    Date,
+    /// A JSON object or array.
+    Json,
+}
+
+/// The personal data in a column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sensitivity {
+    /// None of customers or callers.
+    Plain,
+    /// A phone number or address.
+    Number,
+    /// A customer's name.
+    Name,
+    /// A customer's ID.
+    Customer,
+    /// Free text or custom fields, which may hold any of these.
+    Content,
+}
+
+/// The reader's rule for a table, with the columns that hold its inputs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// A call or conversation: `_id`, `client`, and the comma-separated `_queues` and `_routed_queues`.
+    Contact,
+    /// A quality score: `_id`, `client` and `queue`.
+    Score,
+    /// A campaign's history: `_id` and `campaign`.
+    Campaign,
+    /// A case: `_id`, `client`, `queue` and `owner`.
+    Case,
+    /// A customer or record: `client` and `customer_id`.
+    Customer,
+    /// An agent's time: `agent`, `started_at` and `ended_at`.
+    AgentTime,
+    /// A configured agent: `agent`.
+    Agent,
+    /// A configured queue: `queue`.
+    Queue,
+    /// Only unscoped viewers.
+    Unscoped,
+}
+
+impl TableDecl {
+    /// The position of a column.
+    pub fn position(&self, column: &str) -> Option<usize> {
+        self.columns.iter().position(|one| one.name == column)
+    }
+}
+
+impl Column {
+    /// True unless it is part of the public interface.
+    pub fn is_internal(&self) -> bool {
+        self.name.starts_with('_')
+    }
+}
+
+impl Index {
+    /// An index of all rows.
+    pub const fn on(columns: &'static [&'static str]) -> Self {
+        Self {
+            columns,
+            is_sparse: false,
+        }
+    }
+
+    /// An index of the rows whose first column is set.
+    pub const fn sparse(columns: &'static [&'static str]) -> Self {
+        Self {
+            columns,
+            is_sparse: true,
+        }
+    }
+}
+
+impl Type {
+    /// Its name in SQLite.
+    pub fn sqlite(self) -> &'static str {
+        match self {
+            Self::Text | Self::Time | Self::Date | Self::Json => "TEXT",
+            Self::Integer | Self::Boolean => "INTEGER",
+            Self::Real => "REAL",
+        }
+    }
+
+    /// Its name in PostgreSQL.
+    pub fn postgres(self) -> &'static str {
+        match self {
+            Self::Text => "text",
+            Self::Integer => "bigint",
+            // Unlike `double precision`, it works with `round(x, 1)`.
+            Self::Real => "numeric",
+            Self::Boolean => "boolean",
+            Self::Time => "timestamptz",
+            Self::Date => "date",
+            Self::Json => "jsonb",
+        }
+    }
+}
