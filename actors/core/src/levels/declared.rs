@@ -5,6 +5,7 @@
 pub(super) const FIELDS: &[(&str, u32)] = &[
     ("AccountRow.is_probing", 3),
     ("AccountRow.is_rewound", 3),
+    ("Attempt.result", 3),
     ("Binding.token", 3),
     ("BotReport.error", 3),
     ("CallArrived.received_at", 3),
@@ -284,6 +285,9 @@ variants! {
     }
     crate::operations::restore_hold::RestoreHoldChange as RestoreHoldChange {
         3: Begin Resume DiscardCallbacks DiscardNotifications;
+    }
+    crate::outbound::dial_result::DialResult as DialResult {
+        3: Answered Busy NoAnswer Machine InvalidNumber Cancelled Abandoned Rejected Failed;
     }
     crate::outbound::compliance::PredictiveCallStatus as Fate {
         2: Reserved Ringing Machine Waiting Connected Abandoned;

@@ -3,6 +3,7 @@
 pub mod calling_hours;
 pub mod campaign;
 pub mod compliance;
+pub mod dial_result;
 pub mod pacing;
 pub mod recipient;
 pub mod response;

@@ -19,6 +19,7 @@ use crate::ids::{
 use crate::limits;
 use crate::number::E164;
 use crate::outbound::compliance::PredictiveCallStatus;
+use crate::outbound::dial_result::DialResult;
 use crate::outbound::recipient::TaskData;
 use crate::outbound::response::TaskResponse;
 use crate::ports::{RowsRead, Table};
@@ -89,6 +90,9 @@ pub struct Attempt {
     /// How the call ended; `None` while it goes on.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub disposition: Option<Disposition>,
+    /// Stored from feature level 3; read it through [`Attempt::dial_result`].
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub result: Option<DialResult>,
     /// The outcome that the agent has chosen.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outcome: Option<String>,

@@ -285,6 +285,7 @@ impl State {
             agent: agent.clone(),
             is_abandoned: false,
             disposition: None,
+            result: None,
             outcome: None,
         });
         self.task_event("task.dialling", &task, Some(id));
