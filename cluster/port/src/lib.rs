@@ -244,6 +244,8 @@ tables! {
     Compliance = 135, "compliance";
     /// Shifts, by day, tenant and agent.
     Shift = 158, "shift";
+    /// The time that agents spent in each state, in log order.
+    AgentSpan = 170, "agent_span";
     /// The recent callback requests of each web chat.
     WebCallback = 132, "web_callback";
     /// Storage use and retention progress, by tenant and client.

@@ -2,6 +2,7 @@
 
 pub mod abandoned;
 pub mod agent;
+pub mod agent_span;
 pub mod assignment;
 pub mod callback;
 pub mod dispatch;

@@ -5,6 +5,7 @@
 use super::{Age, Client, Context, Declaration, Erasure, Key, Period, Retention, Subject};
 use crate::acd::abandoned::AbandonedCallerRow;
 use crate::acd::agent::AgentRow;
+use crate::acd::agent_span::AgentSpanRow;
 use crate::acd::callback::CallbackRow;
 use crate::acd::last_contact::{LastContactRow, contact_period};
 use crate::acd::outage::OutageRow;
@@ -31,6 +32,7 @@ use crate::targets::canary::CanaryRow;
 
 register! {
     AGENT<AgentRow, TenantKey<AgentId>> in agents,
+    AGENT_SPAN,
     SHIFT,
     QUEUE,
     CALLBACK<CallbackRow, CallId> in callbacks,
@@ -61,6 +63,19 @@ pub const AGENT: Declaration<AgentRow, TenantKey<AgentId>> = Declaration {
     subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_agent(row))),
     parent: None,
     retention: Retention::Until("the next call, acknowledgement or sign-out"),
+};
+
+pub const AGENT_SPAN: Declaration<AgentSpanRow> = Declaration {
+    table: Table::AgentSpan,
+    level: 3,
+    contents: "Agent state history, with pause reasons",
+    key: Key::Disk(|row| row.id.to_be_bytes().to_vec()),
+    client: Client::None,
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::AppendOnly(Period::Records, |age, row| {
+        age.since(Some(&row.tenant), Some(row.id), row.to)
+    }),
 };
 
 pub const SHIFT: Declaration<ShiftRow> = Declaration {

@@ -60,6 +60,9 @@ impl State {
             recording.write(&mut writer);
             self.queue_transcript(&mut writer, recording);
         }
+        for span in &batch.agent_spans {
+            writer.put(Table::AgentSpan, &span.id.to_be_bytes(), span);
+        }
         for row in &batch.training {
             writer.put(Table::Training, &row.call.0.to_be_bytes(), row);
         }

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::acd::agent_span::AgentSpanRow;
 use crate::acd::explanation::RoutingExplanation;
 use crate::call::CallRow;
 use crate::call::cdr::CdrRow;
@@ -56,6 +57,7 @@ pub(crate) struct Batch {
     /// Sealed secrets to keep, or to delete.
     pub(crate) secrets: Vec<(TenantKey<Extension>, Option<Vec<u8>>)>,
     pub(crate) cdrs: Vec<CdrRow>,
+    pub(crate) agent_spans: Vec<AgentSpanRow>,
     /// The final rows of ended calls, for the machine's observer.
     pub(crate) closed_calls: Vec<CallRow>,
     /// Recordings that begin, or whose calls end.

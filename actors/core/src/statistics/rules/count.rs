@@ -6,10 +6,11 @@
 use std::collections::BTreeMap;
 
 use crate::acd::agent::{AgentRow, AgentState, MISSED};
+use crate::acd::agent_span::AgentSpanRow;
 use crate::acd::estimator::WaitEstimator;
 use crate::call::cdr::CdrRow;
 use crate::call::{CallRow, Disposition};
-use crate::ids::{AgentId, CallId, QueueName, TenantId};
+use crate::ids::{AgentId, CallId, QueueName, TenantId, mint};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::pbx::transfer::Talk;
@@ -314,6 +315,20 @@ impl State {
             AgentState::WrapUp => Some(Fact::Wrapped(ms)),
             _ => None,
         };
+        if self.has_level(3) && !self.batch.is_dry_run {
+            let position = u16::try_from(self.batch.agent_spans.len()).unwrap_or(u16::MAX);
+            self.batch.agent_spans.push(AgentSpanRow {
+                id: mint(self.meta.index, position),
+                tenant: key.0.clone(),
+                agent: key.1.clone(),
+                state: shown,
+                from,
+                to,
+                reason: pause.clone(),
+                is_productive: productive,
+                queue: queue.clone().filter(|_| whole.is_some()),
+            });
+        }
         if let Some(fact) = whole {
             self.note_wrap_up(key, queue.as_ref(), fact);
             self.count_agent(key, fact);
