@@ -197,8 +197,9 @@ impl CallState {
             } => {
                 if seen.phase != LegPhase::Gone {
                     seen.phase = LegPhase::Gone;
-                    seen.audio = Audio::Silence;
+                    let heard = std::mem::take(&mut seen.audio);
                     self.dial_collected_digits(leg);
+                    self.report_hangup_prompt(leg, cause, &heard);
                     self.outbox.push(Observation::LegEnded {
                         leg,
                         sip_call_id,

@@ -10,6 +10,7 @@ pub mod external;
 mod flow;
 mod forward;
 mod guest;
+pub mod hangup_prompt;
 pub mod quality;
 mod queue_entry;
 pub mod reconcile;
@@ -33,6 +34,7 @@ use crate::acd::outage::OutageEncounter;
 use crate::acd::survey::Survey;
 use crate::acd::wait_reason::WaitReason;
 use crate::breaker::dial::AutoDial;
+use crate::call::hangup_prompt::HangupPrompt;
 use crate::call::quality::LegQuality;
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::segment::Segment;
@@ -558,6 +560,9 @@ pub struct CallRow {
     /// Why the caller had to wait in the last queue; `None` if an agent was offered the call at once.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub hindrance: Option<WaitReason>,
+    /// What the caller was hearing at a hangup in a queue or IVR.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub hangup_prompt: Option<HangupPrompt>,
     /// The last outage notice that the caller heard.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outage: Option<OutageEncounter>,

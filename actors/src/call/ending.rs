@@ -1,7 +1,7 @@
 //! Ends of legs that need not wait for a commit, and legs that go on in another call.
 
 use ractor::ActorRef;
-use strowger_core::call::reconcile::LegPhase;
+use strowger_core::call::reconcile::{Audio, LegPhase};
 use strowger_core::call::{CallRow, Cause, LegRole, LegRow, ObservedLegState};
 use strowger_core::ids::LegId;
 use strowger_core::pbx::transfer::TransferReport;
@@ -12,6 +12,17 @@ use super::{CallMessage, CallState};
 use crate::limits;
 
 impl CallState {
+    /// Reports what a caller who hangs up in a queue or IVR was hearing.
+    pub(super) fn report_hangup_prompt(&mut self, leg: LegId, cause: Cause, heard: &Audio) {
+        let is_hangup = [Cause::NORMAL.status, Cause::CANCELLED.status].contains(&cause.status);
+        let row = self.row.as_ref().filter(|_| is_hangup);
+        if let Some(prompt) = row.and_then(|row| row.prompt_at_hangup(leg, heard))
+            && self.context.state.read().has_level(3)
+        {
+            self.outbox.push(Observation::HungUpDuring { leg, prompt });
+        }
+    }
+
     /// One leg of a bridge ended, so nobody is left at the other end: end the other leg without
     /// waiting for the commit. If it ends soon, both ends are committed together. Exceptions: a
     /// caller who has not been connected to the agent yet goes on waiting; the peer of a

@@ -9,6 +9,7 @@ use crate::acd::outage::OutageEncounter;
 use crate::acd::survey::Survey;
 use crate::acd::wait_reason::WaitReason;
 use crate::call::data::Variables;
+use crate::call::hangup_prompt::HangupPrompt;
 use crate::call::segment::Segment;
 use crate::call::{CallRow, Cause, Disposition, ForwardInfo, LegRole, LegRow, QueueExit};
 use crate::crm::Direction;
@@ -154,6 +155,9 @@ pub struct CdrRow {
     /// Why the caller had to wait in the last queue.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub hindrance: Option<WaitReason>,
+    /// What the caller was hearing at a hangup in a queue or IVR.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub hangup_prompt: Option<HangupPrompt>,
     /// The last outage notice that the caller heard.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outage: Option<OutageEncounter>,
@@ -288,6 +292,7 @@ impl CdrRow {
             client: call.client.clone(),
             counted: call.counted.clone(),
             hindrance: call.hindrance.clone(),
+            hangup_prompt: call.hangup_prompt.clone(),
             outage: call.outage.clone(),
             canaries: call.canaries.clone(),
             trunk: call.from.trunk.clone(),

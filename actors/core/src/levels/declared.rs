@@ -12,12 +12,14 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("CallbackRow.refunds", 3),
     ("CampaignRow.hold", 3),
     ("CallRow.auto_dial", 3),
+    ("CallRow.hangup_prompt", 3),
     ("CallRow.paced_since", 3),
     ("CallRow.receivers", 3),
     ("CallRow.unconfirmed_since", 3),
     ("CallTask.queue", 3),
     ("CdrRow.campaign_queue", 3),
     ("CdrRow.former_queues", 3),
+    ("CdrRow.hangup_prompt", 3),
     ("CdrRow.unowned_queues", 3),
     ("ChosenOutcome.credited_to", 3),
     ("RecordingRow.campaign_queue", 3),
@@ -149,6 +151,9 @@ variants! {
     crate::breaker::CallProvider as CallProvider { 3: Trunk Bot; }
     crate::breaker::dial::CarrierResponse as CarrierResponse { 3: Ringing Progress Final; }
     crate::breaker::dial::HoldCause as HoldCause { 3: Open Paced Full Disabled; }
+    crate::call::hangup_prompt::HangupPrompt as HangupPrompt {
+        3: Greeting RecordingNotice Announcement Advert Music Ringback Silence Ivr;
+    }
     crate::call::AckProof as AckProof { 1: Unneeded Awaited Doubted; }
     crate::call::ConfirmationTone as Confirmation { 1: Done Refused; }
     crate::call::DesiredLegState as Desired { 1: Alert Answer End; }
@@ -419,7 +424,7 @@ variants! {
            PinTyped MenuAnswered DigitsTyped SoundKept LegMedia LegHeard SoundMissing;
         2: Amd Bot;
         3: Admitted Carrier NewPin;
-        3: ModeratorPinTyped;
+        3: HungUpDuring ModeratorPinTyped;
     }
     crate::state::command::RecordingChange as RecordingChange { 1: Review Hold Remove; }
     crate::state::command::Rejection as Refusal {

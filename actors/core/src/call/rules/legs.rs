@@ -74,6 +74,7 @@ impl CallRow {
             client: None,
             counted: Vec::new(),
             hindrance: None,
+            hangup_prompt: None,
             outage: None,
             canaries: Vec::new(),
             last_minute: None,

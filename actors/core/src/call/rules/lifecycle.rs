@@ -1,5 +1,6 @@
 //! Calls: arrival, what was seen of their legs, and their end.
 
+use crate::call::hangup_prompt::HangupPrompt;
 use crate::call::quality::LegQuality;
 use crate::call::stage::Stage;
 use crate::call::{
@@ -261,6 +262,9 @@ impl State {
                 Observation::Carrier { leg, response } => {
                     self.carrier_responded(id, leg, response);
                 }
+                Observation::HungUpDuring { leg, prompt } => {
+                    self.note_hangup_prompt(id, leg, prompt)
+                }
                 Observation::Admitted { .. } => self.note_admitted(id),
                 Observation::Amd { result, .. } => self.amd_ended(id, result),
                 Observation::Introduced { leg } => self.whisper_finished(id, leg),
@@ -333,6 +337,17 @@ impl State {
         let stage = self.stage_of(id, leg).filter(|_| is_callers);
         if let Some(stage) = stage.filter(|_| !self.handle_recording_opt_out(id, key)) {
             stage.handler().on_dtmf(self, id, key);
+        }
+    }
+
+    fn note_hangup_prompt(&mut self, id: CallId, leg: LegId, prompt: HangupPrompt) {
+        // An agent's answer may have been committed first.
+        if let Some(call) = self
+            .calls
+            .get_mut_quietly(&id)
+            .filter(|call| call.records_hangup_prompt(leg))
+        {
+            call.hangup_prompt = Some(prompt);
         }
     }
 

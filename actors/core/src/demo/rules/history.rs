@@ -265,6 +265,7 @@ fn abandoned_cdr(site: &Site, call: &SyntheticCall) -> CdrRow {
         client: None,
         counted: Vec::new(),
         hindrance: None,
+        hangup_prompt: None,
         outage: None,
         canaries: Vec::new(),
         trunk: site.trunks.keys().next().cloned(),

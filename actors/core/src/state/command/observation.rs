@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 
 use crate::breaker::dial::CarrierResponse;
+use crate::call::hangup_prompt::HangupPrompt;
 use crate::call::quality::LegQuality;
 use crate::call::rules::join::OtherLeg;
 use crate::call::{Cause, Codec};
@@ -224,6 +225,13 @@ pub enum Observation {
         /// The leg.
         leg: LegId,
     },
+    /// The caller has hung up in a queue or IVR. It precedes `LegEnded`.
+    HungUpDuring {
+        /// The caller's leg.
+        leg: LegId,
+        /// What it was hearing.
+        prompt: HangupPrompt,
+    },
 }
 
 impl Observation {
@@ -258,6 +266,7 @@ impl Observation {
             | Self::Bot { leg, .. }
             | Self::DigitsTyped { leg, .. }
             | Self::NewPin { leg, .. }
+            | Self::HungUpDuring { leg, .. }
             | Self::SoundKept { leg, .. }
             | Self::LegMedia { leg, .. }
             | Self::Admitted { leg }
@@ -279,6 +288,7 @@ impl Observation {
             | Self::Amd { .. }
             | Self::Dialled { .. }
             | Self::NewPin { .. }
+            | Self::HungUpDuring { .. }
             | Self::PinTyped { .. }
             | Self::ModeratorPinTyped { .. }
             | Self::Admitted { .. }
