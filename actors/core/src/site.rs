@@ -83,7 +83,9 @@ pub use self::network::{CredentialSpec, JsonSource, TurnSpec, Web};
 pub use self::pbx::PageSpec;
 pub use self::privacy::{Privacy, PrivacyLevel};
 pub use self::recording::{RecordRule, Recordings};
-pub use self::report::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
+pub use self::report::{
+    ReportBy, ReportChart, ReportEvery, ReportFormat, ReportOf, ReportSpec, SavedReportSpec,
+};
 pub use self::ring_group::{GroupMember, RingGroupSpec, RingOrder, find_group_loop};
 pub use self::ringing::{Alerting, OutsidePhone};
 pub use self::route::RouteSpec;
@@ -733,6 +735,9 @@ pub struct Site {
     /// Reports that the exchange writes by itself, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub reports: BTreeMap<ReportName, ReportSpec>,
+    /// Saved SQL reports, by name.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub saved_reports: BTreeMap<ReportName, SavedReportSpec>,
     /// The name and address lines of the company that issues statements.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub issuer: Vec<String>,

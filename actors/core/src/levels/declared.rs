@@ -66,6 +66,8 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("Provisioning.has_phonebook", 3),
     ("ExtensionSpec.is_unlisted", 3),
     ("MetaRow.restore_hold", 3),
+    ("ReportSpec.saved", 3),
+    ("Site.saved_reports", 3),
     ("RouteSpec.name", 3),
     ("RouteSpec.pattern", 3),
     ("RouteSpec.prepend", 3),
@@ -368,6 +370,7 @@ variants! {
     crate::site::RecordRule as RecordRule { 1: OnDemand Always Never; }
     crate::site::RecordingOwner as RecordingOwner { 1: Mailbox Queue; }
     crate::site::ReportBy as ReportBy { 1: Day Hour Quarter Whole; }
+    crate::site::ReportChart as ReportChart { 3: Table Bar Stacked Line; }
     crate::site::ReportEvery as ReportEvery { 1: Day Month; 2: Week; }
     crate::site::ReportFormat as ReportFormat { 1: Csv Xlsx; 2: Html; }
     crate::site::ReportOf as ReportOf {

@@ -222,6 +222,15 @@ impl Tenures {
         })
     }
 
+    /// The names of one kind that have terms.
+    pub fn names(&self, kind: NameKind) -> impl Iterator<Item = &str> {
+        self.names
+            .get(&kind)
+            .into_iter()
+            .flat_map(BTreeMap::keys)
+            .map(String::as_str)
+    }
+
     /// The terms of a name, oldest first.
     pub fn terms(&self, kind: NameKind, name: &str) -> &[NameTerm] {
         let terms = self.names.get(&kind).and_then(|names| names.get(name));

@@ -1,9 +1,9 @@
-//! Reports that the exchange writes by itself.
+//! Scheduled reports and saved SQL reports.
 
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
-use crate::ids::ClientName;
+use crate::ids::{ClientName, ReportName};
 use crate::site::{PrivacyLevel, Site};
 
 /// A report.
@@ -26,6 +26,53 @@ pub struct ReportSpec {
     /// How much of people outside the records of calls tell.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub shows: PrivacyLevel,
+    /// The saved report to run, instead of `of` and `by`.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub saved: Option<ReportName>,
+}
+
+/// A query on the reporting database, with its chart.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SavedReportSpec {
+    /// Its heading; empty for its name.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub title: String,
+    /// The heading in Chinese.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub title_zh: String,
+    /// The note below it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub description: String,
+    /// The note in Chinese.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub description_zh: String,
+    /// One `SELECT` statement.
+    pub sql: String,
+    /// The chart type.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub chart: ReportChart,
+    /// The columns to chart; empty for the numeric ones.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub series: Vec<String>,
+    /// It covers only this client, and is hidden from the others.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub client: Option<ClientName>,
+}
+
+named_enum! {
+    /// The chart of a saved report.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum ReportChart {
+        /// No chart.
+        #[default]
+        Table = "table",
+        /// Grouped bars.
+        Bar = "bar",
+        /// Stacked bars.
+        Stacked = "stacked",
+        /// Lines.
+        Line = "line",
+    }
 }
 
 impl Site {
