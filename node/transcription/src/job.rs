@@ -8,7 +8,8 @@ use strowger_core::ids::RecordingId;
 use strowger_core::limits::TRANSCRIPT_BYTES;
 use strowger_core::recording::RecordingRow;
 use strowger_core::site::Site;
-use strowger_core::transcript::text::{mask_digits, matching_rules};
+use strowger_core::transcript::card::mask_card_data;
+use strowger_core::transcript::text::matching_rules;
 use strowger_core::transcript::{Speaker, TranscriptChange, Utterance};
 use strowger_jobs::{Attempt, Failure};
 use strowger_media::{Clip, RecordingChunk};
@@ -93,7 +94,7 @@ pub async fn transcribe(
     });
     let (digits_min, queues) = (endpoint.spec.mask_digits as usize, recording.queues.clone());
     blocking(move || {
-        mask_digits(&mut utterances, digits_min);
+        mask_card_data(&mut utterances, digits_min);
         let keywords = matching_rules(&site, &queues, &utterances);
         TranscriptChange::Done {
             utterances,

@@ -1,5 +1,6 @@
 //! Call transcripts. A transcript is deleted with its recording, so retention, legal hold and erasure cover both.
 
+pub mod card;
 pub mod rules;
 pub mod text;
 

@@ -1,6 +1,6 @@
 //! Phrase matching and digit masking in transcripts. `apply` uses neither.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::{KeywordHits, Speaker, Utterance};
@@ -12,8 +12,11 @@ const ONE_DIGIT: &str = "zero oh one two three four five six seven eight nine do
 const TWO_DIGITS: &str = "ten eleven twelve thirteen fourteen fifteen sixteen seventeen eighteen nineteen \
     twenty thirty forty fifty sixty seventy eighty ninety hundred triple";
 /// Words that do not end a dictated number.
-const FILLERS: &str = "and then dash hyphen space thousand uh um er erm ah mm hmm ok okay yes yeah yep right sorry \
+pub(super) const FILLERS: &str = "and then dash hyphen space thousand uh um er erm ah mm hmm ok okay yes yeah yep right sorry \
     百 千 嗯 啊 呃 哦 对 對 好 是 的 然 后 後";
+
+/// Words to mask: the utterance and start of each, with its end and the number of asterisks.
+pub(super) type Masks = BTreeMap<(usize, usize), (usize, usize)>;
 
 /// A word or phrase. Case, punctuation and character width are ignored; a trailing `*` matches any word ending.
 #[derive(Clone, Debug)]
@@ -104,11 +107,15 @@ pub fn matching_rules(
 /// Masks each run of at least `digits_min` digits, in figures or as English or Chinese words; 0 masks none.
 /// A run continues in the speaker's next utterance, because people dictate numbers in groups.
 pub fn mask_digits(utterances: &mut [Utterance], digits_min: usize) {
-    if digits_min == 0 {
-        return;
+    if digits_min > 0 {
+        apply_masks(digit_runs(utterances, digits_min), utterances);
     }
+}
+
+pub(super) fn digit_runs(utterances: &[Utterance], digits_min: usize) -> Masks {
+    let mut masked = Vec::new();
     for speaker in Speaker::ALL {
-        let (mut masked, mut run, mut length) = (Vec::new(), Vec::new(), 0);
+        let (mut run, mut length) = (Vec::new(), 0);
         for (index, one) in utterances
             .iter()
             .enumerate()
@@ -121,7 +128,7 @@ pub fn mask_digits(utterances: &mut [Utterance], digits_min: usize) {
                     0 => (run, length) = (Vec::new(), 0),
                     digits => {
                         length += digits;
-                        run.push((index, token, digits));
+                        run.push(((index, token.start), (token.end, digits)));
                     }
                 }
                 if length >= digits_min {
@@ -129,15 +136,19 @@ pub fn mask_digits(utterances: &mut [Utterance], digits_min: usize) {
                 }
             }
         }
-        for (index, token, digits) in masked.into_iter().rev() {
-            utterances[index]
-                .text
-                .replace_range(token, &"*".repeat(digits));
-        }
+    }
+    masked.into_iter().collect()
+}
+
+pub(super) fn apply_masks(masks: Masks, utterances: &mut [Utterance]) {
+    for ((index, start), (end, digits)) in masks.into_iter().rev() {
+        utterances[index]
+            .text
+            .replace_range(start..end, &"*".repeat(digits));
     }
 }
 
-fn digits_in(word: &str) -> usize {
+pub(super) fn digits_in(word: &str) -> usize {
     if is_listed(ONE_DIGIT, word) {
         1
     } else if is_listed(TWO_DIGITS, word) {
@@ -147,12 +158,12 @@ fn digits_in(word: &str) -> usize {
     }
 }
 
-fn is_listed(list: &str, word: &str) -> bool {
+pub(super) fn is_listed(list: &str, word: &str) -> bool {
     list.split(' ').any(|one| one == word)
 }
 
 /// Byte ranges of the words. In scripts without spaces (Thai, kana, Han), each character is one.
-fn tokens(text: &str) -> Vec<Range<usize>> {
+pub(super) fn tokens(text: &str) -> Vec<Range<usize>> {
     let (mut tokens, mut is_in_word) = (Vec::<Range<usize>>::new(), false);
     for (at, letter) in text.char_indices() {
         let is_unspaced = matches!(letter, '\u{e00}'..='\u{eff}' | '\u{3000}'..='\u{9fff}' | '\u{20000}'..='\u{3ffff}');
@@ -171,7 +182,7 @@ fn tokens(text: &str) -> Vec<Range<usize>> {
 }
 
 /// Lower case, with full-width forms as ASCII.
-fn fold(word: &str) -> impl Iterator<Item = char> {
+pub(super) fn fold(word: &str) -> impl Iterator<Item = char> {
     let narrow = word.chars().map(|letter| match letter {
         '！'..='～' => char::from_u32(u32::from(letter) - 0xfee0).unwrap_or(letter),
         _ => letter,

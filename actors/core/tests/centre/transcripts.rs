@@ -5,6 +5,7 @@ use strowger_core::limits::DAY_MS;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{RecordRule, TranscriptionSpec};
 use strowger_core::state::command::{Command, Rejection, Reply};
+use strowger_core::transcript::card::mask_card_data;
 use strowger_core::transcript::text::{Phrase, TranscriptTokens, mask_digits};
 use strowger_core::transcript::{KeywordHits, Speaker, TranscriptChange, TranscriptRow, Utterance};
 
@@ -127,5 +128,67 @@ fn card_numbers_are_masked_however_they_are_spoken() {
         let mut said = dialogue(said);
         mask_digits(&mut said, 12);
         assert_eq!(said, dialogue(stored));
+    }
+}
+
+#[test]
+fn expiry_dates_and_security_codes_are_masked() {
+    for (said, stored) in [
+        (
+            "4111 1111 1111 1111, expiry 12/29, security code 737",
+            "**** **** **** ****, expiry **/**, security code ***",
+        ),
+        (
+            "4111111111111111, December 2029, 737",
+            "****************, ** ****, ***",
+        ),
+        (
+            "When does the card expire?|One moment. May twenty nine",
+            "When does the card expire?|One moment. ** ** *",
+        ),
+        (
+            "The CVV2?|seven|Go on|three seven|So that is 737. May I?",
+            "The CVV2?|*|Go on|* *|So that is ***. May I?",
+        ),
+        (
+            "Expiry and CVC?|12/29, the other is 737, no, 738",
+            "Expiry and CVC?|**/**, the other is ***, no, ***",
+        ),
+        ("737 is the security code", "*** is the security code"),
+        (
+            "My card expires 12/29. Come on 5 March",
+            "My card expires **/**. Come on 5 March",
+        ),
+        (
+            "信用卡有效期？|二九年十二月|背面后三位？|七三七",
+            "信用卡有效期？|**年**月|背面后三位？|***",
+        ),
+        (
+            "安全码是７３７，请在3月15日送货",
+            "安全码是***，请在3月15日送货",
+        ),
+    ] {
+        let mut said = dialogue(said);
+        mask_card_data(&mut said, 12);
+        assert_eq!(said, dialogue(stored));
+    }
+}
+
+#[test]
+fn ordinary_dates_and_numbers_are_not_masked() {
+    for (text, digits_min) in [
+        ("It expires on 12/29", 12),
+        ("I paid by card on 12/29, 737 euros", 12),
+        (
+            "I pay by card.|Fine. Your contract expires in March 2027",
+            12,
+        ),
+        ("We never ask for the security code. Your order is 4711", 12),
+        ("我刷卡。|合同有效期到2027年3月", 12),
+        ("security code 737", 0),
+    ] {
+        let mut said = dialogue(text);
+        mask_card_data(&mut said, digits_min);
+        assert_eq!(said, dialogue(text));
     }
 }

@@ -1,0 +1,273 @@
+//! Masks payment card data in transcripts: the number, the expiry date and the security code.
+//!
+//! The last two look like any date or number, so they are found by the words that announce them. In doubt, they are masked.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use super::text::{FILLERS, apply_masks, digit_runs, digits_in, fold, is_listed, tokens};
+use super::{Speaker, Utterance};
+
+// Lists of phrases are separated by commas. Each Chinese character is a word.
+const CARD: &str = "card,cards,visa,mastercard,amex,american express,unionpay,卡,银 联,銀 聯";
+const CODE: &str = "security code,security number,security digits,card code,card verification,\
+    cvv,cvc,cvn,ccv,csc,cv,c v v,c v c,安 全 码,安 全 碼";
+/// These announce the security code only near the mention of a card.
+const CODE_NEAR_CARD: &str = "verification code,verification number,the code,and code,digit code,cid,the back,\
+    three digit,three digits,3 digit,3 digits,on the front,signature strip,背 面,三 位,3 位,验 证 码,驗 證 碼,校 验 码";
+const EXPIRY: &str = "expiry,expiration,expire,expires,expired,expiring,exp,valid thru,valid through,valid until,\
+    valid till,valid to,good thru,good through,good until,end date,date on the card,date on your card,\
+    有 效,到 期,过 期,過 期,失 效";
+/// Other things that expire.
+const NOT_A_CARD: &str = "contract,warranty,guarantee,subscription,membership,policy,plan,offer,quote,trial,voucher,\
+    coupon,passport,licence,license,lease,合 同,合 约,保 修,保 单,套 餐,会 员,优 惠,券,护 照,证";
+/// A number shortly after one of these is no answer about the card.
+const OTHER_TOPICS: &str =
+    "order,delivery,appointment,invoice,total,born,birth,订 单,送 货,预 约,生 日";
+
+const MONTHS: &str = "january february march april june july august september october november december \
+    jan feb mar apr jun jul aug sep sept oct nov dec";
+/// Words within a spoken expiry date.
+const DATE_WORDS: &str = "slash stroke of the month year is 年 月 份 斜 杠";
+/// Words that lead to a correction or a read-back.
+const REPEAT_WORDS: &str = "no not wait actually i mean meant make so that it s was did you say said have got just \
+    to let me confirm repeat read back again thanks thank 不 错 了 应 该 您 你 说 我 确 认 重 复 一 下";
+
+/// A security code has three digits, and so has the shortest expiry date.
+const VALUE_DIGITS_MIN: usize = 3;
+/// As in `12/2029`.
+const EXPIRY_DIGITS_MAX: usize = 6;
+/// Words between a question and its answer: time to fetch the card.
+const ANSWER_WORDS: usize = 40;
+/// About a minute of speech.
+const CONTEXT_WORDS: usize = 150;
+/// The length of an interjection, or the distance of a noun from its verb.
+const NEAR_WORDS: usize = 4;
+
+/// Masks runs of at least `digits_min` digits, and expiry dates and security codes; 0 masks nothing.
+pub fn mask_card_data(utterances: &mut [Utterance], digits_min: usize) {
+    if digits_min == 0 {
+        return;
+    }
+    let mut masks = digit_runs(utterances, digits_min);
+    let dialogue = Dialogue::new(utterances);
+    let card_numbers = dialogue.numbers.iter().filter(|number| {
+        number
+            .words
+            .iter()
+            .any(|at| masks.contains_key(&dialogue.words[*at].position()))
+    });
+    for number in dialogue.card_data(card_numbers.collect()) {
+        let words = number.words.iter().map(|at| &dialogue.words[*at]);
+        masks.extend(words.map(|word| (word.position(), (word.bytes.end, word.digits))));
+    }
+    apply_masks(masks, utterances);
+}
+
+struct Word {
+    utterance: usize,
+    bytes: Range<usize>,
+    speaker: Speaker,
+    text: String,
+    /// The digits that it stands for; two for a month.
+    digits: usize,
+}
+
+impl Word {
+    fn position(&self) -> (usize, usize) {
+        (self.utterance, self.bytes.start)
+    }
+
+    fn is_filler(&self) -> bool {
+        is_listed(FILLERS, &self.text) || is_listed(DATE_WORDS, &self.text)
+    }
+}
+
+/// A number or date of one speaker, as indexes of words. It may span utterances.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct SpokenNumber {
+    last: usize,
+    first: usize,
+    digits: usize,
+    words: Vec<usize>,
+}
+
+/// The words of both speakers in order, and the numbers among them by their last word.
+struct Dialogue {
+    words: Vec<Word>,
+    numbers: Vec<SpokenNumber>,
+}
+
+impl Dialogue {
+    fn new(utterances: &[Utterance]) -> Self {
+        let mut words: Vec<Word> = Vec::new();
+        for (utterance, one) in utterances.iter().enumerate() {
+            for bytes in tokens(&one.text) {
+                let text: String = fold(&one.text[bytes.clone()]).collect();
+                let digits = match text.as_str() {
+                    "cvv2" | "cvc2" | "cvn2" | "cv2" => 0,
+                    month if is_listed(MONTHS, month) => 2,
+                    other => digits_in(other),
+                };
+                // "May" is a month only before a year.
+                if let Some(last) = words.last_mut()
+                    && last.text == "may"
+                    && (digits > 0 || text == "of")
+                {
+                    last.digits = 2;
+                }
+                words.push(Word {
+                    utterance,
+                    bytes,
+                    speaker: one.speaker,
+                    text,
+                    digits,
+                });
+            }
+        }
+        let mut numbers: Vec<_> = Speaker::ALL
+            .into_iter()
+            .flat_map(|speaker| spoken_numbers(&words, speaker))
+            .collect();
+        numbers.retain(|number| number.digits >= VALUE_DIGITS_MIN);
+        numbers.sort();
+        Self { words, numbers }
+    }
+
+    /// Adds expiry dates, security codes and their repetitions to the card numbers.
+    fn card_data<'d>(
+        &'d self,
+        mut found: BTreeSet<&'d SpokenNumber>,
+    ) -> BTreeSet<&'d SpokenNumber> {
+        let everywhere = |phrases: &'static str| self.find(phrases, 0..self.words.len());
+        let mut mentions: BTreeSet<usize> = found.iter().map(|number| number.last).collect();
+        mentions.extend(
+            everywhere(CARD)
+                .chain(everywhere(CODE))
+                .map(|cue| cue.start),
+        );
+        let is_near_card = |cue: &Range<usize>| {
+            let around = cue.start.saturating_sub(CONTEXT_WORDS)..cue.end + CONTEXT_WORDS;
+            mentions.range(around).next().is_some()
+        };
+        let mut expiries: BTreeSet<&SpokenNumber> = BTreeSet::new();
+        for cue in everywhere(EXPIRY).filter(is_near_card) {
+            let values = self
+                .stated_before(&cue)
+                .into_iter()
+                .chain(self.answers(cue.end).next());
+            expiries.extend(values.filter(|number| {
+                let clause = cue.start.saturating_sub(NEAR_WORDS)..number.first.max(cue.end);
+                let last = |phrases| self.find(phrases, clause.clone()).map(|at| at.start).max();
+                last(CARD) >= last(NOT_A_CARD)
+            }));
+        }
+        for cue in everywhere(CODE).chain(everywhere(CODE_NEAR_CARD).filter(is_near_card)) {
+            found.extend(self.stated_before(&cue));
+            // One question may ask for both.
+            found
+                .extend(self.answers(cue.end).find(|number| {
+                    number.digits > EXPIRY_DIGITS_MAX || !expiries.contains(number)
+                }));
+        }
+        found.append(&mut expiries);
+        for number in &self.numbers {
+            if found.contains(number) {
+                let later = self.numbers_from(number.last + 1, CONTEXT_WORDS);
+                found.extend(later.filter(|later| self.repeats(number, later)));
+            }
+        }
+        found
+    }
+
+    /// The occurrences of the phrases that start within a range of words. Digits may be attached, as in `CVV2`.
+    fn find(
+        &self,
+        phrases: &'static str,
+        starts: Range<usize>,
+    ) -> impl Iterator<Item = Range<usize>> {
+        phrases.split(',').flat_map(move |phrase| {
+            let parts: Vec<&str> = phrase.split(' ').collect();
+            starts.clone().filter_map(move |start| {
+                let range = start..start + parts.len();
+                let mut pairs = self.words.get(range.clone())?.iter().zip(&parts);
+                let is_match = pairs.all(|(word, part)| {
+                    word.text == *part || word.text.trim_end_matches(char::is_numeric) == *part
+                });
+                is_match.then_some(range)
+            })
+        })
+    }
+
+    fn numbers_from(&self, start: usize, reach: usize) -> impl Iterator<Item = &SpokenNumber> {
+        let earlier = self.numbers.partition_point(|number| number.last < start);
+        self.numbers[earlier..]
+            .iter()
+            .take_while(move |number| number.first < start + reach)
+    }
+
+    /// The numbers that may answer a cue, up to a change of topic.
+    fn answers(&self, cue_end: usize) -> impl Iterator<Item = &SpokenNumber> {
+        self.numbers_from(cue_end - 1, ANSWER_WORDS)
+            .take_while(move |number| {
+                let before = number.first.saturating_sub(NEAR_WORDS).max(cue_end)..number.first;
+                let utterance = self.words[number.first].utterance;
+                !self
+                    .find(OTHER_TOPICS, before)
+                    .any(|topic| self.words[topic.start].utterance == utterance)
+            })
+    }
+
+    /// The number in "737 is the security code" or "737 on the back".
+    fn stated_before(&self, cue: &Range<usize>) -> Option<&SpokenNumber> {
+        let mut near = self.numbers_from(cue.start.saturating_sub(NEAR_WORDS), NEAR_WORDS);
+        near.find(|number| {
+            number.last < cue.start
+                && self.words[number.last].utterance == self.words[cue.start].utterance
+                && is_listed("is on for that 是 月 到", &self.words[number.last + 1].text)
+        })
+    }
+
+    /// True for a read-back or a correction.
+    fn repeats(&self, number: &SpokenNumber, later: &SpokenNumber) -> bool {
+        let text = |number: &SpokenNumber| -> String {
+            number
+                .words
+                .iter()
+                .map(|at| self.words[*at].text.as_str())
+                .collect()
+        };
+        let between = self
+            .words
+            .get(number.last + 1..later.first)
+            .unwrap_or_default();
+        between
+            .iter()
+            .all(|word| word.is_filler() || is_listed(REPEAT_WORDS, &word.text))
+            || text(number).ends_with(&text(later))
+    }
+}
+
+/// A number ends at its speaker's next ordinary word, or when the other speaker says more than an interjection.
+fn spoken_numbers(words: &[Word], speaker: Speaker) -> Vec<SpokenNumber> {
+    let (mut numbers, mut open, mut interjected) = (Vec::new(), None, 0);
+    for (at, word) in words.iter().enumerate() {
+        let is_own = word.speaker == speaker;
+        interjected = if is_own { 0 } else { interjected + 1 };
+        if is_own && word.digits > 0 {
+            let number = open.get_or_insert_with(|| SpokenNumber {
+                last: at,
+                first: at,
+                digits: 0,
+                words: Vec::new(),
+            });
+            number.last = at;
+            number.digits += word.digits;
+            number.words.push(at);
+        } else if interjected >= NEAR_WORDS || (is_own && !word.is_filler()) {
+            numbers.extend(open.take());
+        }
+    }
+    numbers.extend(open);
+    numbers
+}
