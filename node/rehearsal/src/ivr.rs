@@ -78,15 +78,15 @@ impl Navigator {
             _ => None,
         };
         let steps = steps(site, &run.script);
+        let branches = |variable: &str, digits: &String| {
+            steps.iter().any(|step| matches!(step, FlowStep::When { name, is, .. } if name == variable && is == digits))
+        };
         // Any other input must not take a branch by accident.
         let input = |variable: &str, length: usize| {
-            let branches = |digits: &String| {
-                steps.iter().any(|step| matches!(step, FlowStep::When { name, is, .. } if name == variable && is == digits))
-            };
             let neutral = || {
                 (1..=9)
                     .map(|digit: u8| digit.to_string().repeat(length))
-                    .find(|digits| !branches(digits))
+                    .find(|digits| !branches(variable, digits))
             };
             let wanted = value
                 .filter(|(name, _)| *name == variable)
@@ -98,7 +98,14 @@ impl Navigator {
         match steps.get(run.step) {
             Some(FlowStep::Ask(ask)) => match &ask.digits {
                 DigitRule::Any { least, into, .. } => {
-                    MenuAnswer::Digits(input(into, (*least).max(1)))
+                    let length = (*least).max(1);
+                    let offered = ask.accept.iter().flat_map(|(low, high)| *low..=*high);
+                    let mut offered = offered.map(|number| format!("{number:0length$}"));
+                    let first = offered.clone().next();
+                    let digits = ask
+                        .accepted_value(&input(into, length))
+                        .or_else(|| offered.find(|digits| !branches(into, digits)));
+                    MenuAnswer::Digits(digits.or(first).unwrap_or_default())
                 }
                 DigitRule::Code(_) | DigitRule::Checked(_) => MenuAnswer::Code { is_right: true },
             },

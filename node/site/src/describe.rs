@@ -313,7 +313,8 @@ fn flow((name, spec): (&FlowName, &FlowSpec)) -> String {
                 DigitRule::Checked(_) => "secure DTMF digits",
             };
             let (prompt, otherwise) = (&ask.prompt, leads(&ask.otherwise));
-            format!("collects {wanted} with {prompt} (on no input {otherwise})")
+            let accepted = super::script::accept::suffix(ask);
+            format!("collects {wanted}{accepted} with {prompt} (on no input {otherwise})")
         }
         FlowStep::When { name, is, go } => format!("{} if {name} is {is}", leads(go)),
         FlowStep::During { hours, go } => format!("{} during business hours {hours}", leads(go)),

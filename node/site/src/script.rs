@@ -3,6 +3,7 @@
 //! A site is refused if a caller could be left without a way on, or be led in circles without pressing
 //! a key, or if a step of a flow is never reached.
 
+pub(super) mod accept;
 pub(super) mod attendant;
 pub(super) mod record;
 pub(super) mod values;
@@ -140,6 +141,7 @@ pub(super) const FLOW: &[FlowKey] = &[
 pub(super) struct FlowStepDraft {
     prompt: Option<Prompt>,
     digits: Option<(usize, usize)>,
+    accept: Option<Located<String>>,
     into: Option<String>,
     secret: bool,
     is: Option<Located<String>>,
@@ -212,6 +214,15 @@ pub(super) const STEP: &[DraftKey] = &[
             Ok(())
         },
     ).since(1),
+    DraftKey::text(
+        "accept",
+        "\"1-5,9\"",
+        "valid answers, as numbers and ranges; other input is discarded and uses one of `tries`",
+        |_, step, text| {
+            step.accept = Some(text);
+            Ok(())
+        },
+    ).since(3),
     DraftKey::text(
         "into",
         "\"order\"",
@@ -465,6 +476,7 @@ const QUESTION: Kind = kind(
     &["otherwise"],
     &[
         "digits",
+        "accept",
         "into",
         "secret",
         "is",
@@ -595,6 +607,7 @@ fn step_of(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, Operat
         };
         return Ok(FlowStep::Ask(CollectSpec {
             prompt,
+            accept: accept::parse(draft.accept.as_ref(), &digits)?,
             digits,
             wait_ms: draft.wait_ms,
             tries: draft.tries,
@@ -663,7 +676,9 @@ fn step_words(step: &FlowStep) -> String {
         FlowStep::Play(prompt) => heard_words(prompt),
         FlowStep::Ask(ask) => {
             let wanted = match &ask.digits {
-                DigitRule::Any { least, most, into } => format!("{least}-{most} into {into}"),
+                DigitRule::Any { least, most, into } => {
+                    format!("{least}-{most} into {into}{}", accept::suffix(ask))
+                }
                 DigitRule::Code(code) => format!("for {code}"),
                 DigitRule::Checked(check) => secret::format_check(check),
             };

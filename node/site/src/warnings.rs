@@ -25,6 +25,7 @@ pub fn warnings(site: &Site) -> Vec<String> {
     }));
     found.extend(unled(site));
     found.extend(super::script::attendant::directory_warning(site));
+    found.extend(super::script::accept::survey_warnings(site));
     found.extend(not_called_back(site));
     found.extend(nowhere(site));
     found.extend(unaccompanied(site));

@@ -374,13 +374,12 @@ impl ScriptRun {
             }
             Some(Present::Step(FlowStep::Ask(ask))) => {
                 let is_taken = match (&ask.digits, answer) {
-                    (DigitRule::Any { least, most, into }, MenuAnswer::Digits(digits)) => {
-                        let fits = (*least..=*most).contains(&digits.len());
-                        if fits {
-                            self.values.insert(into.clone(), digits.clone());
-                            chosen = Some(digits.clone());
+                    (DigitRule::Any { into, .. }, MenuAnswer::Digits(digits)) => {
+                        chosen = ask.accepted_value(digits);
+                        if let Some(value) = &chosen {
+                            self.values.insert(into.clone(), value.clone());
                         }
-                        fits
+                        chosen.is_some()
                     }
                     (DigitRule::Code(_) | DigitRule::Checked(_), MenuAnswer::Code { is_right }) => {
                         *is_right

@@ -6,6 +6,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("AccountRow.is_probing", 3),
     ("AccountRow.is_rewound", 3),
     ("Attempt.result", 3),
+    ("AskSpec.accept", 3),
     ("Binding.token", 3),
     ("BotReport.error", 3),
     ("CallArrived.received_at", 3),

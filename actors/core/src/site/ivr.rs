@@ -240,12 +240,37 @@ pub struct CollectSpec {
     pub prompt: Prompt,
     /// The digits that answer it.
     pub digits: DigitRule,
+    /// The valid answers, as inclusive ranges; empty accepts any.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub accept: Vec<(u32, u32)>,
     /// How long the exchange waits for the first digit behind the question, ms.
     pub wait_ms: u64,
     /// How often the question is put to a caller who does not answer it.
     pub tries: u32,
     /// Where such a caller goes then.
     pub otherwise: IvrTarget,
+}
+
+impl CollectSpec {
+    /// The value to store for this input; `None` if it is invalid or secret.
+    pub fn accepted_value(&self, input: &str) -> Option<String> {
+        let DigitRule::Any { least, most, .. } = self.digits else {
+            return None;
+        };
+        if !(least..=most).contains(&input.len()) {
+            return None;
+        }
+        if self.accept.is_empty() {
+            return Some(input.to_owned());
+        }
+        let number: u32 = input.parse().ok()?;
+        let is_offered = self
+            .accept
+            .iter()
+            .any(|(low, high)| (*low..=*high).contains(&number));
+        // `05` and `5` must count in the same quota cell.
+        is_offered.then(|| format!("{number:0least$}"))
+    }
 }
 
 /// The digits that answer a question.

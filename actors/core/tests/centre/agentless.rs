@@ -105,7 +105,7 @@ fn answer(world: &mut World, call: CallId) {
     world.answers(call, customer(world, call));
 }
 
-fn enter(world: &mut World, call: CallId, digit: &str) {
+pub fn enter(world: &mut World, call: CallId, digit: &str) {
     let (leg, prompt) = (customer(world, call), world.row(call).prompts);
     world.observe(
         call,
@@ -180,6 +180,34 @@ fn calls_respect_lines_rate_dnc_and_hours() {
         ["never", "done", "again", "due"]
     );
     assert_eq!(check_counts(&world).reached, 1);
+}
+
+#[test]
+fn a_survey_repeats_the_question_after_an_invalid_answer() {
+    let mut world = world_with(|site, spec| {
+        let mut question = ask("score");
+        if let FlowStep::Ask(step) = &mut question {
+            (step.accept, step.tries) = (vec![(1, 5)], 2);
+        }
+        site.flows.insert(
+            "poll".into(),
+            FlowSpec::new(vec![question, FlowStep::Go(IvrTarget::HangUp)]),
+        );
+        spec.pace = DiallingMode::Agentless;
+        spec.content.creative.flow = Some("poll".into());
+        (spec.content.questions, spec.content.quota) = (vec!["score".to_owned()], Some(1));
+    });
+    for (n, second, stored) in [(0, "9", None), (1, "5", Some("5"))] {
+        let id = add(&mut world, &number(n));
+        let call = round(&mut world)[0];
+        answer(&mut world, call);
+        enter(&mut world, call, "0");
+        enter(&mut world, call, second);
+        let answers = task(&world, id).response.answers;
+        assert_eq!(answers.get("score").map(String::as_str), stored);
+        assert_eq!(world.cdr(call).data.get("score"), answers.get("score"));
+        assert_eq!(counts(&world).completes(), u64::from(n));
+    }
 }
 
 #[test]

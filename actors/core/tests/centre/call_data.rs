@@ -12,6 +12,7 @@ use crate::menu::{house, queue, sound, types, world};
 fn centre(attributes: Vec<Attribute>) -> World {
     let mut site = house();
     let ask = FlowStep::Ask(CollectSpec {
+        accept: Vec::new(),
         prompt: sound(1),
         digits: DigitRule::Any {
             least: 2,

@@ -51,6 +51,7 @@ fn house() -> Site {
     let mut site = site();
     site.look_ups.insert("orders".into(), orders("crm"));
     let ask = FlowStep::Ask(CollectSpec {
+        accept: Vec::new(),
         prompt: sound(21),
         digits: DigitRule::Any {
             least: 2,

@@ -52,6 +52,7 @@ pub fn sound(byte: u8) -> Prompt {
 
 fn ask(byte: u8, digits: DigitRule, otherwise: IvrTarget) -> FlowStep {
     FlowStep::Ask(CollectSpec {
+        accept: Vec::new(),
         prompt: sound(byte),
         digits,
         wait_ms: 5_000,

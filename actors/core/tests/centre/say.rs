@@ -52,6 +52,7 @@ fn house() -> Site {
         text,
     };
     let question = CollectSpec {
+        accept: Vec::new(),
         prompt: prompt(2, None),
         digits: DigitRule::Any {
             least: 2,

@@ -30,6 +30,7 @@ fn house() -> Site {
     let main = Target::Script(Script::Menu("main".into()));
     site.numbers.insert("5000".into(), number(main));
     let ask = FlowStep::Ask(CollectSpec {
+        accept: Vec::new(),
         prompt: sound(21),
         digits: DigitRule::Any {
             least: 2,

@@ -15,6 +15,7 @@ use crate::transfer::{hangs_up, transfers};
 
 pub fn ask(into: &str) -> FlowStep {
     FlowStep::Ask(CollectSpec {
+        accept: Vec::new(),
         prompt: Prompt {
             sound: BlobId([30; 32]),
             file: String::new(),

@@ -30,6 +30,7 @@ fn prompt(sound: BlobId) -> Prompt {
 pub fn flow() -> Site {
     let mut site = site::site();
     let ask = CollectSpec {
+        accept: Vec::new(),
         prompt: prompt(BlobId([20; 32])),
         digits: DigitRule::Any {
             least: 1,

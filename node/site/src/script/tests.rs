@@ -353,3 +353,44 @@ fn a_queue_names_the_flow_that_asks_after_the_talk() {
     let told = with("ordr").map(|_| ()).expect_err("unknown").to_string();
     assert!(told.contains("did you mean `order`?"), "{told}");
 }
+
+#[test]
+fn accept_lists_the_valid_answers() {
+    let survey = |keys: &str| {
+        let flow = FLOW_ORDER.replace("digits = \"6-10\"", &format!("digits = \"1-2\"{keys}"));
+        site(&format!(
+            "{MENU_MAIN}{flow}[[queue]]\nname = \"rated\"\nsurvey = \"order\"\n"
+        ))
+        .map(|read| read.site)
+    };
+    assert_eq!(
+        accept::survey_warnings(&survey("").expect("valid")).len(),
+        1
+    );
+    let strict = survey(", accept = \"1-10, 99\"").expect("valid");
+    assert!(accept::survey_warnings(&strict).is_empty());
+    let step = &strict.flows[&FlowName::from("order")].steps[1];
+    assert!(step_words(step).contains("accept 1-10,99"));
+    let FlowStep::Ask(ask) = step else {
+        panic!("{step:?}");
+    };
+    for (input, stored) in [
+        ("0", None),
+        ("05", Some("5")),
+        ("11", None),
+        ("99", Some("99")),
+    ] {
+        assert_eq!(ask.accepted_value(input).as_deref(), stored);
+    }
+    for (value, hint) in [
+        ("", "ranges"),
+        ("5-1", "ranges"),
+        ("1,#", "ranges"),
+        ("1-100", "raise `digits`"),
+    ] {
+        let error = survey(&format!(", accept = \"{value}\""))
+            .expect_err(value)
+            .to_string();
+        assert!(error.contains(hint), "{error}");
+    }
+}

@@ -1,0 +1,90 @@
+//! `accept`: the valid answers to an IVR or survey question.
+
+use strowger_core::limits::CHOICE_DIGITS;
+use strowger_core::site::{CollectSpec, DigitRule, FlowStep, Site};
+use strowger_platform::fault::OperatorError;
+use strowger_platform::toml_reader::Located;
+
+use crate::read::{invalid_value, value_error};
+
+/// Reads numbers and ranges such as `1-5,9`.
+pub(super) fn parse(
+    text: Option<&Located<String>>,
+    digits: &DigitRule,
+) -> Result<Vec<(u32, u32)>, OperatorError> {
+    let Some(text) = text else {
+        return Ok(Vec::new());
+    };
+    let DigitRule::Any { most, .. } = digits else {
+        return Err(value_error(
+            "`accept` cannot be combined with `secret`",
+            "remove it",
+            text.place.clone(),
+        ));
+    };
+    let range = |item: &str| {
+        let (low, high) = item.split_once('-').unwrap_or((item, item));
+        let bounds: Option<(u32, u32)> = low.trim().parse().ok().zip(high.trim().parse().ok());
+        let Some((low, high)) = bounds.filter(|(low, high)| low <= high) else {
+            return Err(invalid_value(
+                text,
+                "a valid list of answers",
+                "use numbers and ranges, such as \"1-5,9\"",
+            ));
+        };
+        if high.to_string().len() > *most {
+            let what = format!("the answer {high} is longer than `digits` allows");
+            return Err(value_error(
+                what,
+                "raise `digits`, or change `accept`",
+                text.place.clone(),
+            ));
+        }
+        Ok((low, high))
+    };
+    text.value.split(',').map(range).collect()
+}
+
+/// The valid answers, to follow the variable's name in a description.
+pub(crate) fn suffix(ask: &CollectSpec) -> String {
+    if ask.accept.is_empty() {
+        return String::new();
+    }
+    let ranges = ask.accept.iter().map(|(low, high)| {
+        if low == high {
+            low.to_string()
+        } else {
+            format!("{low}-{high}")
+        }
+    });
+    format!(" (accept {})", ranges.collect::<Vec<_>>().join(","))
+}
+
+/// Multiple-choice survey questions that accept any digit.
+pub(crate) fn survey_warnings(site: &Site) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (name, flow) in &site.flows {
+        let is_post_call = site
+            .queues
+            .values()
+            .any(|queue| queue.survey.as_ref() == Some(name));
+        for step in &flow.steps {
+            if let FlowStep::Ask(ask) = step
+                && let DigitRule::Any { most, into, .. } = &ask.digits
+                && ask.accept.is_empty()
+                && *most <= CHOICE_DIGITS
+                && (is_post_call
+                    || site
+                        .records
+                        .campaigns
+                        .values()
+                        .any(|spec| spec.content.questions.contains(into)))
+            {
+                warnings.push(format!(
+                    "flow {name}: survey question `{into}` stores any digit; list its answers, such as accept = \"1-5\""
+                ));
+            }
+        }
+    }
+    warnings
+}
