@@ -123,6 +123,8 @@ pub struct CallState {
     /// The other leg of a bridge, while its end is awaited so that one commit covers both ends.
     lingering: Option<LegId>,
     started: Instant,
+    /// When this node saw the first answer, or the AMD result. The abandon message is timed from it.
+    callee_ready_at: Option<Instant>,
     /// The epoch under which this node owns the call. If the epoch of the row differs, observations
     /// made under this one are no longer ours to report.
     epoch: Option<u32>,
@@ -170,6 +172,7 @@ impl CallState {
             }
             LegEvent::Answered(answer) if seen.phase < LegPhase::Ending => {
                 seen.phase = LegPhase::Proposed;
+                self.callee_ready_at.get_or_insert_with(Instant::now);
                 let answered = answer.into_observation(leg);
                 if self.preparing == Some(leg) {
                     self.preparing = None;
@@ -226,7 +229,11 @@ impl CallState {
                 }
             }
             LegEvent::Carrier(response) => self.outbox.push(Observation::Carrier { leg, response }),
-            LegEvent::Amd(result) => self.outbox.push(Observation::Amd { leg, result }),
+            LegEvent::Amd(result) => {
+                self.callee_ready_at = Some(Instant::now());
+                self.outbox.push(Observation::Amd { leg, result });
+            }
+            LegEvent::PlaybackStarted => self.report_abandon_message(leg),
             LegEvent::Bot(prompt, report) => self.outbox.push(Observation::Bot {
                 leg,
                 prompt,
@@ -726,6 +733,9 @@ impl CallState {
                 }
             }
             Effect::Hear(leg, audio) => {
+                if matches!(audio, Audio::Amd(_)) {
+                    self.callee_ready_at = None;
+                }
                 self.observed.legs.entry(leg).or_default().audio = audio.clone();
                 legs.set_audio(self.call, leg, audio);
             }

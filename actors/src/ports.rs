@@ -90,6 +90,8 @@ pub enum LegEvent {
         /// The far end's leg in its other call, if it is to be connected with the party there.
         joins: Option<OtherLeg>,
     },
+    /// Audio that may be an abandon message has started to play.
+    PlaybackStarted,
     /// A prompt or tone was played to its end.
     Played(Audio),
     /// A message, greeting or recording was to be played, and no node that is up has its sound.

@@ -50,6 +50,7 @@ impl Actor for CallActor {
             ready: None,
             lingering: None,
             started: Instant::now(),
+            callee_ready_at: None,
             epoch: None,
             anchor: None,
             tenure: 0,

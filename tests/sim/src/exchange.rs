@@ -263,6 +263,9 @@ impl Legs for SimLegs {
                 | Audio::Bot(_)
                 | Audio::Ringing => 0,
             };
+            if audio.may_be_abandon_message() {
+                world.report(node, life, leg, LegEvent::PlaybackStarted);
+            }
             let token = world.with_leg(node, life, leg, |entry| {
                 entry.plays += 1;
                 entry.playing = Some((entry.plays, audio));

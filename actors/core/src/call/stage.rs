@@ -546,6 +546,9 @@ pub struct AbandonMessage {
     pub language: Language,
     /// The timeout of the step.
     pub until: TimeMs,
+    /// The start of the callee's wait, while the message may still start in time.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub waiting_since: Option<TimeMs>,
 }
 
 /// A step of an [`AbandonMessage`].

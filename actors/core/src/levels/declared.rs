@@ -3,6 +3,7 @@
 
 /// Fields added to a type of an earlier level, as `("Struct.field", 3)` or `("Enum::Variant.field", 3)`.
 pub(super) const FIELDS: &[(&str, u32)] = &[
+    ("AbandonMessage.waiting_since", 3),
     ("AccountRow.is_probing", 3),
     ("AccountRow.is_rewound", 3),
     ("Attempt.result", 3),
@@ -428,7 +429,7 @@ variants! {
            PinTyped MenuAnswered DigitsTyped SoundKept LegMedia LegHeard SoundMissing;
         2: Amd Bot;
         3: Admitted Carrier NewPin;
-        3: HungUpDuring ModeratorPinTyped;
+        3: HungUpDuring ModeratorPinTyped AbandonMessageStarted;
     }
     crate::state::command::RecordingChange as RecordingChange { 1: Review Hold Remove; }
     crate::state::command::Rejection as Refusal {

@@ -94,10 +94,10 @@ fn press(world: &mut World, call: CallId, digit: char) {
     world.run();
 }
 
-/// Lets two seconds pass after the answer, without playing any prompt to its end.
+/// Lets the wait for an agent time out, without playing any prompt to its end.
 fn abandon(world: &mut World, call: CallId) {
     callee_answers(world, call);
-    world.now += 1_999;
+    world.now += 1_800;
     world.propose(Command::Tick);
     let row = world.row(call);
     assert_eq!(
@@ -211,11 +211,35 @@ fn an_abandoned_callee_is_redialled_with_a_reserved_agent() {
     abandon(&mut world, call);
     callee_hangs_up(&mut world, call);
     let day = report(&world);
-    assert_eq!((day.answered, day.abandoned, day.messages), (3, 1, 1));
+    assert_eq!((day.answered, day.abandoned), (3, 1));
     assert_eq!(world.cdr(call).agent, None);
     world.advance(60_000);
     let redial = pace(&mut world, 1, &[])[0];
     assert!(world.row(redial).is_originating());
+}
+
+#[test]
+fn the_abandon_message_is_timed_at_its_first_audio() {
+    for (case, delay_ms, waited_ms, messages) in [
+        ("on time", 100, Some(1_900), 1),
+        ("late audio", 300, Some(0), 0),
+        ("late commit of the answer", 100, Some(2_400), 0),
+        ("never played", 0, None, 0),
+    ] {
+        let mut world = predictive();
+        add(&mut world, LEE);
+        let call = pace(&mut world, 1, &[])[0];
+        abandon(&mut world, call);
+        world.now += delay_ms;
+        let leg = customer(&world, call);
+        let seen = waited_ms.map_or(Observation::Confirmed { leg }, |waited_ms| {
+            Observation::AbandonMessageStarted { leg, waited_ms }
+        });
+        world.observe(call, vec![seen]);
+        callee_hangs_up(&mut world, call);
+        let day = report(&world);
+        assert_eq!((day.abandoned, day.messages), (1, messages), "{case}");
+    }
 }
 
 #[test]

@@ -245,6 +245,11 @@ impl NodeLegs {
         shared
             .legs
             .with_entry(leg, |entry| entry.missing &= !entry.is_playing(token));
+        if audio.may_be_abandon_message()
+            && shared.legs.with_entry(leg, |entry| entry.is_heard()) == Some(true)
+        {
+            report_event(shared, leg, LegEvent::PlaybackStarted);
+        }
         if let Some(length) = length {
             self.arm_play_timeout(leg, token, length);
         }

@@ -265,6 +265,9 @@ impl State {
                 Observation::HungUpDuring { leg, prompt } => {
                     self.note_hangup_prompt(id, leg, prompt)
                 }
+                Observation::AbandonMessageStarted { waited_ms, .. } => {
+                    self.abandon_message_started(id, seen_at, waited_ms);
+                }
                 Observation::Admitted { .. } => self.note_admitted(id),
                 Observation::Amd { result, .. } => self.amd_ended(id, result),
                 Observation::Introduced { leg } => self.whisper_finished(id, leg),

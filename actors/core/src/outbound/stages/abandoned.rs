@@ -8,14 +8,36 @@ use crate::call_state::CallState;
 use crate::ids::CallId;
 use crate::ivr::speech::{Announcement, DtmfDigit};
 use crate::limits;
+use crate::outbound::compliance::PredictiveCallStatus;
 use crate::state::{Deadline, State};
+use crate::time::TimeMs;
 
 /// How an abandoned call ends.
 pub(super) const ABANDONED: (Disposition, Cause) = (Disposition::Abandoned, Cause::NORMAL);
 /// The digit that the prompt `opt-out-offer` names.
 const OPT_OUT_DIGIT: char = '9';
+/// The first RTP packet leaves within one packet time of the start of playback.
+const PACKET_MS: u64 = 20;
+
+impl Audio {
+    /// True if the call must be told when this starts to play.
+    pub fn may_be_abandon_message(&self) -> bool {
+        matches!(
+            self,
+            Self::MenuPrompt(_, 0) | Self::Say(_, Announcement::NoAgent)
+        )
+    }
+}
 
 impl CallRow {
+    /// The start of the callee's wait, if the abandon message is to be timed.
+    pub fn abandon_wait_start(&self) -> Option<TimeMs> {
+        let Stage::AbandonMessage(stage) = &self.stage else {
+            return None;
+        };
+        stage.waiting_since
+    }
+
     /// True if this digit adds the callee to the do-not-call list.
     pub(crate) fn accepts_opt_out(&self, key: DtmfDigit) -> bool {
         key.as_char() == OPT_OUT_DIGIT && matches!(self.stage, Stage::AbandonMessage(_))
@@ -64,6 +86,7 @@ impl StageHandler for AbandonMessage {
                 step,
                 until,
                 language: self.language,
+                waiting_since: None,
             },
         );
     }
@@ -87,7 +110,7 @@ impl StageHandler for AbandonMessage {
 
 impl State {
     /// Starts the message, in the language of the campaign's queue.
-    pub(super) fn play_abandon_message(&mut self, id: CallId) {
+    pub(super) fn play_abandon_message(&mut self, id: CallId, waiting_since: TimeMs) {
         let Some(key) = self.calls.get(&id).and_then(CallRow::campaign_key) else {
             return;
         };
@@ -99,8 +122,20 @@ impl State {
                 .map(|queue| queue.treatment.language)
                 .unwrap_or_default(),
             until: self.meta.now.plus(limits::TELLING_MS),
+            waiting_since: self.has_level(3).then_some(waiting_since),
         };
         self.enter_abandon_step(id, stage);
+    }
+
+    /// Counts the message if it is on time both by the log, which spans a failover, and by the owner's measurement,
+    /// which includes a late commit of the answer.
+    pub(crate) fn abandon_message_started(&mut self, id: CallId, at: TimeMs, waited_ms: u64) {
+        let since = self.calls.get(&id).and_then(CallRow::abandon_wait_start);
+        if since
+            .is_some_and(|since| at.since(since).max(waited_ms) <= limits::ABANDON_MS - PACKET_MS)
+        {
+            self.set_pacing_result(id, PredictiveCallStatus::Abandoned);
+        }
     }
 
     fn enter_abandon_step(&mut self, id: CallId, stage: AbandonMessage) {

@@ -76,10 +76,10 @@ impl StageHandler for AwaitingAgent {
             state.task_offer_missed(call);
         }
         state.withdraw_agent(call);
-        if now.since(self.since) < limits::ABANDON_MS {
+        if now.since(self.since) < limits::ABANDON_MS && !state.has_level(3) {
             state.set_pacing_result(call, PredictiveCallStatus::Abandoned);
         }
-        state.play_abandon_message(call);
+        state.play_abandon_message(call, self.since);
     }
 }
 

@@ -232,6 +232,13 @@ pub enum Observation {
         /// What it was hearing.
         prompt: HangupPrompt,
     },
+    /// The RTP engine has started to play the abandon message.
+    AbandonMessageStarted {
+        /// The callee's leg.
+        leg: LegId,
+        /// The time since the owner saw the answer or the AMD result; 0 if it saw neither.
+        waited_ms: u64,
+    },
 }
 
 impl Observation {
@@ -270,6 +277,7 @@ impl Observation {
             | Self::SoundKept { leg, .. }
             | Self::LegMedia { leg, .. }
             | Self::Admitted { leg }
+            | Self::AbandonMessageStarted { leg, .. }
             | Self::Carrier { leg, .. }
             | Self::LegHeard { leg }
             | Self::SoundMissing { leg, .. } => *leg,
@@ -304,6 +312,7 @@ impl Observation {
             | Self::Confirmed { .. }
             | Self::LegSilent { .. }
             | Self::Carrier { .. }
+            | Self::AbandonMessageStarted { .. }
             | Self::Referred { .. }
             | Self::DigitsTyped { .. }
             | Self::SoundKept { .. }
