@@ -83,14 +83,18 @@ pub struct StatementFigure {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct StatementCharge {
-    /// `call`, `minute`, `outcome`, `month`, a digital channel, `sms_part`, `agent_minute` or `trunk_minute`.
+    /// `call`, `minute`, `outcome`, `month`, a digital channel, `sms_part`, `dial`, `agentless_minute`, `survey`,
+    /// `agent_hour`, `agent_minute` or `trunk_minute`.
     pub per: String,
     /// The billed outcome, if any.
     pub outcome: Option<String>,
     /// Description of the unit.
     pub title: String,
-    /// Number of units.
+    /// Number of units; thousandths for `agent_hour`.
     pub units: u64,
+    /// The quantity of an `agent_hour` line, such as `12.345`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hours: Option<String>,
     /// Unit price, such as `0.80`.
     pub price: String,
     /// Line total.

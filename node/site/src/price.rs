@@ -138,6 +138,7 @@ pub(super) const PRICE: &[PriceKey] = &[
         "per",
         "\"call\"",
         "billing unit: handled `call`, `minute` of talk time (rounded up), `outcome`, `month`, \
+         `agent_hour`, a campaign's `dial`, `agentless_minute` or completed `survey`, \
          a handled conversation (`chat`, `email`, `sms`, `connector`, `fax`), or `sms_part` sent",
         |_, price, text| {
             price.unit = Some(match text.value.as_str() {
@@ -146,8 +147,13 @@ pub(super) const PRICE: &[PriceKey] = &[
                 "outcome" => PricedUnit::Outcome(String::new()),
                 "month" => PricedUnit::Month,
                 "sms_part" => PricedUnit::SmsPart,
+                "dial" => PricedUnit::Dial,
+                "agentless_minute" => PricedUnit::AgentlessMinute,
+                "survey" => PricedUnit::Survey,
+                "agent_hour" => PricedUnit::AgentHour,
                 other => {
-                    let next = "use \"call\", \"minute\", \"outcome\", \"month\", \"sms_part\" \
+                    let next = "use \"call\", \"minute\", \"outcome\", \"month\", \"sms_part\", \
+                                \"dial\", \"agentless_minute\", \"survey\", \"agent_hour\" \
                                 or a channel such as \"chat\"";
                     let unit = Medium::from_name(other).map(PricedUnit::Conversation);
                     unit.ok_or_else(|| invalid_value(&text, "a valid billing unit", next))?

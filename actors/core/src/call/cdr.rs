@@ -25,6 +25,7 @@ use crate::outbound::task::CallTask;
 use crate::pbx::transfer::{Talk, Transfer};
 use crate::ports::{RowsRead, Table};
 use crate::site::Script;
+use crate::statistics::campaign_call::CampaignCall;
 use crate::statistics::counted::{CountedFact, CountedOutcome};
 use crate::targets::canary::CanaryMark;
 use crate::time::TimeMs;
@@ -192,6 +193,9 @@ pub struct CdrRow {
     /// Queues that its client lost during the call. Statements still treat them as the client's.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub former_queues: BTreeSet<QueueName>,
+    /// Set if a campaign dialled the callee.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub campaign_call: Option<CampaignCall>,
 }
 
 impl CdrRow {
@@ -304,6 +308,7 @@ impl CdrRow {
             campaign_queue: call.attribution().campaign_queue.cloned(),
             unowned_queues: None,
             former_queues: BTreeSet::new(),
+            campaign_call: None,
         }
     }
 

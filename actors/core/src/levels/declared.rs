@@ -19,6 +19,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("CallRow.receivers", 3),
     ("CallRow.unconfirmed_since", 3),
     ("CallTask.queue", 3),
+    ("CdrRow.campaign_call", 3),
     ("CdrRow.campaign_queue", 3),
     ("CdrRow.former_queues", 3),
     ("CdrRow.hangup_prompt", 3),
@@ -367,6 +368,7 @@ variants! {
     crate::site::PricedUnit as PricedUnit {
         1: Call Minute Outcome Month AgentMinute TrunkMinute;
         2: InboundMinute TrunkRental Conversation SmsPart;
+        3: Dial AgentlessMinute Survey AgentHour;
     }
     crate::site::ReceiptIds as ReceiptIds { 2: Decimal Hex Same; }
     crate::site::RecordRule as RecordRule { 1: OnDemand Always Never; }

@@ -149,6 +149,14 @@ pub enum PricedUnit {
     Conversation(crate::conversation::Medium),
     /// A part of an outbound SMS.
     SmsPart,
+    /// A campaign's call to a carrier, answered or not.
+    Dial,
+    /// A started minute of an answered agentless call.
+    AgentlessMinute,
+    /// A completed survey of a campaign.
+    Survey,
+    /// An hour of agents' work on the client's calls. A charge counts thousandths.
+    AgentHour,
 }
 
 impl PricedUnit {
@@ -165,6 +173,10 @@ impl PricedUnit {
             Self::TrunkRental(_) => "trunk_rental",
             Self::Conversation(medium) => medium.as_str(),
             Self::SmsPart => "sms_part",
+            Self::Dial => "dial",
+            Self::AgentlessMinute => "agentless_minute",
+            Self::Survey => "survey",
+            Self::AgentHour => "agent_hour",
         }
     }
 
@@ -184,7 +196,11 @@ impl PricedUnit {
             | Self::Outcome(_)
             | Self::Month
             | Self::Conversation(_)
-            | Self::SmsPart => false,
+            | Self::SmsPart
+            | Self::Dial
+            | Self::AgentlessMinute
+            | Self::Survey
+            | Self::AgentHour => false,
         }
     }
 }

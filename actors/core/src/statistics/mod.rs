@@ -1,5 +1,6 @@
 //! Statistics: the counters behind reports, and billing statements.
 
+pub mod campaign_call;
 pub mod counted;
 pub mod rules;
 pub mod shares;

@@ -7,7 +7,7 @@
 //! they cannot differ.
 //!
 //! Each call is counted once, however many queues it was in, by what was agreed on when it ended. Money is
-//! whole units times a price in millionths of the tenant's currency. Nothing is rounded here.
+//! whole units times a price in millionths of the tenant's currency. Agent hours count in thousandths.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,6 +26,8 @@ use crate::statistics::tally::{Fact, StatsCounters};
 use crate::time::TimeMs;
 
 const MINUTE_MS: u64 = 60_000;
+/// A thousandth of an hour.
+const MILLIHOUR_MS: u64 = 3_600;
 
 named_enum! {
     /// A figure of a statement that leads to its calls.
@@ -67,6 +69,12 @@ named_enum! {
         WithoutOutcome = "without_outcome",
         /// Was also in a queue of another client company, or of none. The client's own token does not see it.
         Shared = "shared",
+        /// Dialled by a campaign.
+        Dialled = "dialled",
+        /// An answered call of an agentless campaign.
+        Agentless = "agentless",
+        /// Completed a campaign's survey.
+        CompletedSurveys = "completed_surveys",
     }
 }
 
@@ -123,11 +131,13 @@ impl BillingTerms {
         outcomes.retain(|chosen| {
             let queue = row.counted_outcome(chosen).and_then(|one| one.queue);
             !self.foreign_outcomes.contains(&chosen.name)
-                && queue.is_none_or(|queue| {
-                    !self.foreign_queues.contains(&queue) || self.owns_queue(row, &queue)
-                })
+                && queue.is_none_or(|queue| self.is_billable_queue(row, &queue))
         });
         outcomes
+    }
+
+    fn is_billable_queue(&self, row: &CdrRow, queue: &QueueName) -> bool {
+        !self.foreign_queues.contains(queue) || self.owns_queue(row, queue)
     }
 
     fn owns_queue(&self, row: &CdrRow, queue: &QueueName) -> bool {
@@ -218,6 +228,9 @@ pub struct StatementEntry {
     is_shared: bool,
     came_again: bool,
     satisfied: Option<bool>,
+    dials: u64,
+    agentless_minutes: u64,
+    completes_survey: bool,
     talk_ms: u64,
     wrap_ms: u64,
 }
@@ -234,6 +247,9 @@ impl StatementEntry {
                 .routed_queues()
                 .any(|queue| !terms.owns_queue(row, queue)),
             talk_ms: row.talk_ms,
+            dials: row.dials(),
+            agentless_minutes: row.agentless_ms().map_or(0, begun_minutes),
+            completes_survey: row.completes_survey(),
             ..Self::default()
         };
         let mut entered = None;
@@ -317,6 +333,9 @@ impl StatementEntry {
             StatementFigure::Satisfied => self.satisfied == Some(true),
             StatementFigure::WithoutOutcome => self.has_talked && !self.has_outcome,
             StatementFigure::Shared => self.is_shared,
+            StatementFigure::Dialled => self.dials > 0,
+            StatementFigure::Agentless => self.agentless_minutes > 0,
+            StatementFigure::CompletedSurveys => self.completes_survey,
         }
     }
 }
@@ -335,7 +354,12 @@ pub struct Charge {
 impl Charge {
     /// The money, in millionths.
     pub fn sum(&self) -> u64 {
-        self.price.saturating_mul(self.units)
+        let scale = if self.per == PricedUnit::AgentHour {
+            1_000
+        } else {
+            1
+        };
+        u64::try_from(u128::from(self.price) * u128::from(self.units) / scale).unwrap_or(u64::MAX)
     }
 }
 
@@ -438,6 +462,8 @@ pub struct StatementBuilder {
     charges: BTreeMap<(PricedUnit, u64), u64>,
     /// Time of agents, ms, by the price of a minute.
     agents_ms: BTreeMap<u64, u64>,
+    /// Billable agent time, ms, by the price of an hour.
+    billable_ms: BTreeMap<u64, u64>,
     /// The facts of the client's queues.
     inbound: StatsCounters,
     channels: BTreeMap<Medium, StatsCounters>,
@@ -470,6 +496,10 @@ impl StatementBuilder {
         if entry.has_talked {
             self.add_contact(row, terms);
         }
+        self.charge_if_priced(&PricedUnit::Dial, entry.dials, terms);
+        self.charge_if_priced(&PricedUnit::AgentlessMinute, entry.agentless_minutes, terms);
+        self.charge_if_priced(&PricedUnit::Survey, entry.completes_survey.into(), terms);
+        self.add_agent_hours(row, terms);
         self.add_outside(row, terms);
     }
 
@@ -500,6 +530,22 @@ impl StatementBuilder {
         }
     }
 
+    fn add_agent_hours(&mut self, row: &CdrRow, terms: &BillingTerms) {
+        let mut prices = terms.client.prices.iter();
+        let Some(price) = prices.find(|price| price.per == PricedUnit::AgentHour) else {
+            return;
+        };
+        for time in row.agent_times() {
+            if time
+                .queue
+                .is_none_or(|queue| terms.is_billable_queue(row, queue))
+            {
+                let sum = self.billable_ms.entry(price.amount).or_default();
+                *sum = sum.saturating_add(time.ms);
+            }
+        }
+    }
+
     fn add_contact(&mut self, row: &CdrRow, terms: &BillingTerms) {
         let outcomes = terms.outcomes(row);
         for outcome in &outcomes {
@@ -516,6 +562,11 @@ impl StatementBuilder {
                 // It is charged once, at the end.
                 PricedUnit::Month => 0,
                 PricedUnit::Conversation(_) | PricedUnit::SmsPart => 0,
+                // These need no contact.
+                PricedUnit::Dial
+                | PricedUnit::AgentlessMinute
+                | PricedUnit::Survey
+                | PricedUnit::AgentHour => 0,
                 // These are costs, and no price of a client company.
                 PricedUnit::AgentMinute
                 | PricedUnit::TrunkMinute
@@ -554,6 +605,10 @@ impl StatementBuilder {
         }
         for (price, ms) in std::mem::take(&mut self.agents_ms) {
             self.charge(&PricedUnit::AgentMinute, price, ms.div_ceil(MINUTE_MS));
+        }
+        // Rounded down, so that all clients together pay for no more than was worked.
+        for (price, ms) in std::mem::take(&mut self.billable_ms) {
+            self.charge(&PricedUnit::AgentHour, price, ms / MILLIHOUR_MS);
         }
         let names = StatementFigure::ALL.map(|figure| figure.as_str().to_owned());
         let charges = self.charges.into_iter();

@@ -17,6 +17,7 @@ mod call_data;
 mod callback;
 mod callback_hours;
 mod calls;
+mod campaign_billing;
 mod carrier;
 mod case_calls;
 mod cases;

@@ -143,7 +143,7 @@ fn lines(statement: &Statement) -> Vec<Value> {
     });
     let charges = |part: &'static str, lines: &[StatementCharge]| -> Vec<Value> {
         let lines = lines.iter().map(|line| {
-            json!({ "part": part, "name": line.per, "title": line.title, "value": line.units,
+            json!({ "part": part, "name": line.per, "title": line.title, "value": quantity(line),
                 "unit": "units", "price": line.price, "sum": line.sum })
         });
         lines.collect()
@@ -151,6 +151,12 @@ fn lines(statement: &Statement) -> Vec<Value> {
     let prices = charges("prices", &statement.prices);
     let costs = charges("costs", &statement.costs);
     figures.chain(prices).chain(costs).collect()
+}
+
+fn quantity(line: &StatementCharge) -> Value {
+    line.hours
+        .as_deref()
+        .map_or(Value::from(line.units), Value::from)
 }
 
 /// The statement for people, with times as `clock` shows them.
@@ -221,7 +227,12 @@ fn money(
     let Some(total) = total.as_ref().filter(|_| !charges.is_empty()) else {
         return String::new();
     };
-    let lines: Vec<Value> = charges.iter().map(|line| json!(line)).collect();
+    let row = |line: &StatementCharge| {
+        let mut row = json!(line);
+        row["units"] = quantity(line);
+        row
+    };
+    let lines: Vec<Value> = charges.iter().map(row).collect();
     let table = render::list(Output::Table, &shape::STATEMENT_CHARGE, &lines);
     let total = format!("{total} {}", text::sanitise(&statement.currency));
     let each = each.as_deref().unwrap_or("-");

@@ -198,7 +198,12 @@ impl Rows<'_> {
         self.row += 1;
         for line in lines {
             self.text(0, &line.title)?;
-            self.sheet.write_number(self.row, 1, number(line.units))?;
+            let hours = line
+                .hours
+                .as_ref()
+                .and_then(|hours| hours.parse::<f64>().ok());
+            self.sheet
+                .write_number(self.row, 1, hours.unwrap_or(number(line.units)))?;
             self.money(2, &line.price)?;
             self.money(3, &line.sum)?;
             self.row += 1;

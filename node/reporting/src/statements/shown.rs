@@ -193,7 +193,7 @@ fn outcomes_of(
     all.sort_by_key(|(_, count)| Reverse(*count));
     let chosen = all.into_iter().map(|(name, count)| {
         let title = if name == NONE_GIVEN {
-            label("without_outcome", language)
+            label("none_given", language)
         } else {
             name.clone()
         };
@@ -228,11 +228,18 @@ fn charge_of(
         outcome: outcome.map(str::to_owned),
         title: unit(&charge.per, language),
         units: charge.units,
+        hours: (charge.per == PricedUnit::AgentHour)
+            .then(|| format!("{}.{:03}", charge.units / 1_000, charge.units % 1_000)),
         price: format_amount(charge.price),
         sum: format_amount(charge.sum()),
         calls: match &charge.per {
             PricedUnit::Month | PricedUnit::TrunkRental(_) => None,
-            PricedUnit::TrunkMinute | PricedUnit::InboundMinute => calls(Figure::Calls, None),
+            PricedUnit::TrunkMinute | PricedUnit::InboundMinute | PricedUnit::AgentHour => {
+                calls(Figure::Calls, None)
+            }
+            PricedUnit::Dial => calls(Figure::Dialled, None),
+            PricedUnit::AgentlessMinute => calls(Figure::Agentless, None),
+            PricedUnit::Survey => calls(Figure::CompletedSurveys, None),
             PricedUnit::Conversation(_) | PricedUnit::SmsPart => None,
             _ => calls(Figure::Contacts, outcome),
         },
@@ -275,4 +282,21 @@ pub(super) fn format_time(time: &str, zone: &TimeZone) -> String {
     time.map_or_else(String::new, |time| {
         strowger_statistics::format_time(time, zone, "%Y-%m-%d %H:%M")
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn outcome_rows_have_distinct_titles() {
+        let sums = Statement {
+            outcomes: [(NONE_GIVEN.to_owned(), 2)].into(),
+            ..Statement::default()
+        };
+        for language in Language::ALL {
+            let rows = outcomes_of(&sums, language, |_, _| None);
+            assert_ne!(rows[0].title, rows[1].title);
+        }
+    }
 }

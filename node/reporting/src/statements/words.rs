@@ -184,6 +184,10 @@ pub(super) fn unit(per: &PricedUnit, language: Language) -> String {
                 + &translate([" conversations", "会话（次）"], language);
         }
         PricedUnit::SmsPart => ["SMS parts sent", "发送短信（条）"],
+        PricedUnit::Dial => ["dials", "拨号（次）"],
+        PricedUnit::AgentlessMinute => ["agentless minutes", "自动外呼（分钟）"],
+        PricedUnit::Survey => ["completed surveys", "完成问卷（份）"],
+        PricedUnit::AgentHour => ["agent hours", "坐席工时（小时）"],
         PricedUnit::Month => ["monthly fee", "月费"],
         PricedUnit::AgentMinute => [
             "agent minutes, including wrap-up",
@@ -239,6 +243,7 @@ pub(super) const LABELS: &[(&str, [&str; 2])] = &[
     ("value", ["Value", "数值"]),
     ("counted", ["Definition", "统计口径"]),
     ("without_outcome", ["no outcome", "未选择服务小结"]),
+    ("none_given", ["required outcome not given", "必填服务小结未填写"]),
     ("rounding", [
         "Amounts exclude tax. Minutes are rounded up. Line amounts are exact; only totals are rounded, to two decimals.",
         "金额不含税。不足一分钟按一分钟计。各项金额为精确值，仅合计四舍五入到小数点后两位。",

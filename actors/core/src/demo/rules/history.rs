@@ -275,6 +275,7 @@ fn abandoned_cdr(site: &Site, call: &SyntheticCall) -> CdrRow {
         campaign_queue: None,
         unowned_queues: None,
         former_queues: [].into(),
+        campaign_call: None,
         is_withheld: false,
         committed_at: None,
     }

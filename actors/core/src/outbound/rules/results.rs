@@ -32,6 +32,7 @@ impl State {
             if let Some(own) = cdr.task.clone() {
                 let cdr = cdr.clone();
                 self.task_called(rows, &own, &cdr);
+                self.classify_campaign_call(rows, &cdr);
             }
         }
         self.refund_streaks(rows);

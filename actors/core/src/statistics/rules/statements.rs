@@ -7,11 +7,14 @@ use crate::call::CallRow;
 use crate::call::cdr::{CdrRow, read_cdr};
 use crate::ids::ClientName;
 use crate::limits;
+use crate::outbound::response::SurveyStatus;
+use crate::outbound::task::read_task;
 use crate::pbx::dial_plan::Destination;
 use crate::ports::{Rows, Table};
 use crate::site::Site;
 use crate::state::State;
 use crate::state::command::{Rejection, Reply};
+use crate::statistics::campaign_call::CampaignCall;
 use crate::statistics::statement::StatementRow;
 
 impl State {
@@ -35,6 +38,33 @@ impl State {
             .filter(|_| call.was_dialled_out())?;
         let spec = self.site(&call.tenant)?.extensions.get(caller)?;
         spec.client.clone()
+    }
+
+    /// Marks the new CDR of a campaign call for billing, once its task has the call's answers.
+    pub(crate) fn classify_campaign_call(
+        &mut self,
+        rows: &mut dyn Rows,
+        cdr: &CdrRow,
+    ) -> Option<()> {
+        let own = cdr.task.as_ref().filter(|_| self.has_level(3))?;
+        let content = self
+            .site(&cdr.tenant)?
+            .campaign(&own.campaign)
+            .map(|spec| &spec.content);
+        let last_question = content.and_then(|content| content.questions.last());
+        let call = CampaignCall {
+            result: cdr.dial_result()?,
+            is_agentless: content.is_some_and(|content| content.is_agentless()),
+            completes_survey: last_question.is_some_and(|name| cdr.data.contains_key(name))
+                && read_task(rows, &cdr.tenant, own.id)
+                    .is_some_and(|task| task.response.survey == Some(SurveyStatus::Complete)),
+        };
+        self.batch
+            .cdrs
+            .iter_mut()
+            .rfind(|new| new.id == cdr.id)?
+            .campaign_call = Some(call);
+        Some(())
     }
 
     /// Adds to the records of calls that are over the wrap-ups that have ended with this command.
