@@ -143,10 +143,15 @@ async fn dial(context: Arc<ActorContext>, agent: TenantKey<AgentId>, changed: Ar
             sleep(Duration::from_millis(wait_ms).min(DIAL_RETRY)).await;
             continue;
         }
+        let lead_due = campaigns
+            .iter()
+            .filter_map(|name| context.state.read().next_lead_due(&agent.0, name))
+            .min();
         let due = match campaigns.is_empty() {
             true => None,
             false => effects.next_task_due(agent.clone(), campaigns).await,
         };
+        let due = due.into_iter().chain(lead_due).min();
         let wait = due.map_or(Duration::MAX, |due| {
             Duration::from_millis(due.since(effects.now()))
         });

@@ -182,6 +182,13 @@ minted_id!(
 );
 
 minted_id!(
+    ListId,
+    "list_",
+    "a list id such as list_0000000001A46",
+    "A lead list."
+);
+
+minted_id!(
     TaskId,
     "task_",
     "a task id such as task_0000000001A46",

@@ -168,6 +168,10 @@ impl Pacer {
     /// True if a task is due for anybody, or for a Ready agent who has promised the call.
     async fn has_due_task(&self, context: &ActorContext) -> bool {
         let (tenant, name) = &self.campaign;
+        let lead_due = context.state.read().next_lead_due(tenant, name);
+        if lead_due.is_some_and(|due| due <= context.effects.now()) {
+            return true;
+        }
         let mut agents = vec![(tenant.clone(), AgentId::from(""))];
         {
             let state = context.state.read();

@@ -133,6 +133,8 @@ tables! {
     Subscription = 50, "subscription";
     /// Campaigns at work, by tenant and name.
     Campaign = 51, "campaign";
+    /// Lead lists of campaigns.
+    LeadList = 45, "lead_list";
     /// Messages in mailboxes, by tenant, mailbox and id.
     Message = 57, "message";
     /// Open and overdue cases, by tenant and kind.

@@ -138,7 +138,13 @@ impl<'a> Search<'a> {
                     .and_then(|spec| site.client_of_campaign(spec));
                 let email = row.data.values.get(EMAIL).map_or("", String::as_str);
                 if row.customer.is_none() {
-                    self.addresses(&row.tenant, client, &[&row.number.to_string(), email]);
+                    let numbers: Vec<String> = row
+                        .known_numbers()
+                        .iter()
+                        .map(ToString::to_string)
+                        .collect();
+                    let own = numbers.iter().chain(&row.lead.emails).map(String::as_str);
+                    self.addresses(&row.tenant, client, &own.chain([email]).collect::<Vec<_>>());
                 }
             }
             Table::Case => {

@@ -76,14 +76,20 @@ async fn due_campaigns(context: &NodeContext, site: &Site) -> Vec<CampaignName> 
     if open.is_empty() {
         return open;
     }
+    let mut with_leads = open.clone();
+    with_leads.retain(|name| {
+        let due = context.state.read().next_lead_due(&tenant, name);
+        due.is_some_and(|due| due <= now)
+    });
     let rows = context.cluster.rows();
     let reading = tokio::task::spawn_blocking(move || {
         open.retain(|name| {
             let first = rows.scan(Table::TaskIndex, &keys::waiting(&tenant, name), None, 1);
-            first
-                .first()
-                .and_then(|(key, _)| keys::time_of(key))
-                .is_some_and(|due| due <= now)
+            with_leads.contains(name)
+                || first
+                    .first()
+                    .and_then(|(key, _)| keys::time_of(key))
+                    .is_some_and(|due| due <= now)
         });
         open
     });

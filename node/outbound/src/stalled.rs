@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use strowger_core::ids::{CampaignName, HoursName};
 use strowger_core::limits::TASKS_LOOKED_AT;
+use strowger_core::outbound::list::read_lists;
 use strowger_core::outbound::task::{keys, read_task};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Site;
@@ -145,7 +146,15 @@ fn has_due(rows: &dyn RowsRead, site: &Site, idle: &Idle, now: TimeMs) -> bool {
     let waiting = rows.scan(Table::TaskIndex, &list, None, TASKS_LOOKED_AT);
     let is_due = |key: &[u8]| keys::time_of(key).is_some_and(|due| due <= now);
     let due = waiting.iter().take_while(|(key, _)| is_due(key));
-    let mut tasks = due.filter_map(|(key, _)| read_task(rows, &site.tenant, keys::id_of(key)?));
+    let lists = read_lists(rows, &site.tenant, &idle.name);
+    let lanes = lists
+        .iter()
+        .filter(|list| list.is_active(now))
+        .flat_map(|list| &list.lanes);
+    let mut tasks = due
+        .filter_map(|(key, _)| keys::id_of(key))
+        .chain(lanes.filter(|lane| lane.due <= now).map(|lane| lane.head))
+        .filter_map(|id| read_task(rows, &site.tenant, id));
     tasks.any(|task| {
         let is_local = spec.dialer.local_hours && spec.international_hours(task.number).is_none();
         let hours = site.hours.get(&spec.hours).filter(|_| is_local);
@@ -181,7 +190,10 @@ mod tests {
             })))
         }
 
-        fn scan(&self, _: Table, list: &[u8], _: Option<&[u8]>, _: usize) -> Vec<Row> {
+        fn scan(&self, table: Table, list: &[u8], _: Option<&[u8]>, _: usize) -> Vec<Row> {
+            if table != Table::TaskIndex {
+                return Vec::new();
+            }
             let key = keys::by_time(list.to_vec(), TimeMs(self.0), TaskId(1));
             vec![(key, Vec::new())]
         }

@@ -109,6 +109,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("SiteRow.delegated_routes", 3),
     ("SiteRow.tenures", 3),
     ("Task.disputed", 3),
+    ("Task.lead", 3),
     ("Task.refunds", 3),
     ("TaskBatch.skip_reached", 3),
     ("TaskReply::Listed.reached", 3),
@@ -438,7 +439,7 @@ variants! {
         1: Unreadable Stale Forgotten NotFound OutOfOrder TooManyContacts Conflict Unauthorized
            NobodyDue CallersWait;
         3: FollowMe;
-        3: DialHeld NoBotDestination Quarantined;
+        3: DialHeld List NoBotDestination Quarantined;
     }
     crate::state::command::Reply as Reply {
         1: Done Call CallRefused Registered Site Refused Customer Import More Token AdminRenewed
@@ -449,14 +450,21 @@ variants! {
     crate::state::command::TaskChange as TaskChange {
         1: Next Add List Drop Again Pause OptOut OptIn;
         2: Pace Blend ClientOptOut ClientOptIn Preview Agentless Convert;
+        3: Import ChangeList;
     }
-    crate::state::command::TaskReply as TaskReply { 1: Made Begun Listed; }
+    crate::state::command::LeadAction as LeadAction { 3: Dial Finish DoNotCall Suppress; }
+    crate::state::command::ListChange as ListChange { 3: Set Recycle Delete; }
+    crate::state::command::ListExpiry as ListExpiry { 3: Never Now At; }
+    crate::outbound::lead::LeadClosure as LeadClosure { 3: FileStatus ListEnded; }
+    crate::outbound::list::ListError as ListError { 3: Expired Busy TooManyLists TooManyColumns; }
+    crate::outbound::list::SweepAction as SweepAction { 3: Recycle Expire Delete; }
+    crate::state::command::TaskReply as TaskReply { 1: Made Begun Listed; 3: Imported; }
     crate::state::engine::deadline::Deadline as Deadline {
         1: Call Agent Registration Clearing Events Wait Leftover Place Callback Usage Hours Token
            Subscription Minute Ban Case CasesOf Merge;
         2: DurationWarning Duration Outage Fax Loans Conversation ConversationRouting
            ConversationRetention EmailIndex SmsParts;
-        3: RedateSweep ImportUndo Voicemail;
+        3: LeadLists RedateSweep ImportUndo Voicemail;
     }
     crate::statistics::tally::Fact as Fact {
         1: Entered Answered Abandoned Overflowed CallbackTaken NodeLost Offered Missed Transferred

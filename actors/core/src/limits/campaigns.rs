@@ -12,7 +12,34 @@ pub const TASKS_PER_COMMAND: usize = 100;
 /// Opt-outs in one command; others follow with the next one.
 pub const OPT_OUTS_PER_COMMAND: usize = 100;
 
-/// Open tasks of one campaign; further ones are refused. More than agents call in a year.
+/// Open leads and tasks of one campaign; further ones are refused. They take only disk space.
+pub const LEADS_PER_CAMPAIGN: u64 = 10_000_000;
+
+/// Lists of one campaign, which are held in memory: a daily file for over two years.
+pub const LISTS_PER_CAMPAIGN: usize = 1_000;
+
+/// Columns of a list, whose headings are written with each of its dials. An import with more is refused.
+pub const LIST_COLUMNS: usize = 300;
+
+/// Bytes of a lead's texts; a larger row is rejected.
+pub const LEAD_BYTES: usize = 16 << 10;
+
+/// Numbers of a lead that are dialled.
+pub const LEAD_NUMBERS: usize = 3;
+
+/// Further numbers by which a lead is recognised.
+pub const LEAD_OTHER_NUMBERS: usize = 12;
+
+/// A number's newest tasks, in all campaigns, among which an import looks for the same lead.
+pub const LEAD_HISTORY: usize = 500;
+
+/// Leads in one step of a recycle, expiry or deletion: so few that call control does not wait.
+pub const LEADS_PER_STEP: usize = 128;
+
+/// The interval of those steps, ms.
+pub const LIST_STEP_MS: u64 = 40;
+
+/// Open tasks of one campaign below feature level 3.
 pub const TASKS_PER_CAMPAIGN: u64 = 1_000_000;
 
 /// Attempts of one task, whatever the customer and the agents agree on. Then it is done, so that nobody is called

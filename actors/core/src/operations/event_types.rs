@@ -85,6 +85,7 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
     ("callback.withdrawn", "the callback was cancelled", "queue by call"),
     ("campaign.agents_left", "blending moved the agents to inbound calls", "campaign queue client #sl_permille"),
     ("campaign.agents_returned", "the inbound service level recovered", "campaign queue client #sl_permille"),
+    ("campaign.list_changed", "a lead list was created, updated, recycled, expired or deleted", "campaign queue client list change"),
     ("campaign.listed", "tasks were added in bulk", "campaign queue client #made #known by_rule"),
     ("campaign.paused", "the campaign was paused", "campaign queue client"),
     ("campaign.resumed", "the campaign was resumed", "campaign queue client"),

@@ -55,8 +55,15 @@ impl CalleeZones {
         self.zones_of(number).iter().map(closing).min()
     }
 
-    /// The zones of the longest matching prefix.
     fn zones_of(&self, number: E164) -> Vec<TimeZone> {
+        let rules = self.rules_of(number).into_iter();
+        rules
+            .filter_map(|rule| TimeZone::posix(rule).ok())
+            .collect()
+    }
+
+    /// The TZ rules of the longest matching prefix.
+    pub(crate) fn rules_of(&self, number: E164) -> Vec<&str> {
         let number = number.to_string();
         let digits = number.trim_start_matches('+');
         let matches = self.0.iter().filter_map(|(rule, prefixes)| {
@@ -70,8 +77,7 @@ impl CalleeZones {
         let best = matches
             .iter()
             .filter(|(length, _)| Some(*length) == longest);
-        best.filter_map(|(_, rule)| TimeZone::posix(rule).ok())
-            .collect()
+        best.map(|&(_, rule)| rule.as_str()).collect()
     }
 }
 

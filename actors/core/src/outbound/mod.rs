@@ -4,6 +4,8 @@ pub mod calling_hours;
 pub mod campaign;
 pub mod compliance;
 pub mod dial_result;
+pub mod lead;
+pub mod list;
 pub mod pacing;
 pub mod recipient;
 pub mod response;

@@ -82,7 +82,7 @@ pub(crate) fn is_machine(values: &Variables) -> bool {
 }
 
 /// Stored keys depend on it, so it must never change.
-fn stable_hash(text: &str) -> u64 {
+pub(super) fn stable_hash(text: &str) -> u64 {
     text.bytes()
         .fold(0, |hash, byte| splitmix64(hash ^ u64::from(byte)))
 }

@@ -20,6 +20,7 @@ use crate::limits;
 use crate::number::E164;
 use crate::outbound::compliance::PredictiveCallStatus;
 use crate::outbound::dial_result::DialResult;
+use crate::outbound::lead::Lead;
 use crate::outbound::recipient::TaskData;
 use crate::outbound::response::TaskResponse;
 use crate::ports::{RowsRead, Table};
@@ -168,6 +169,9 @@ pub struct Task {
     /// Its last call, if that spent an attempt but may have failed by a provider's fault.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub disputed: Option<Dispute>,
+    /// Its list, columns and alternate numbers.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub lead: Lead,
 }
 
 impl Task {

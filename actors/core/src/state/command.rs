@@ -2,6 +2,7 @@
 
 mod action;
 mod import;
+mod list;
 mod observation;
 mod properties;
 mod task;
@@ -14,6 +15,9 @@ use serde::{Deserialize, Serialize};
 
 pub use self::action::{Action, Dial, LegAction, RecordingChange, VoicemailChange};
 pub use self::import::{ImportBatch, SyncUpdate};
+pub use self::list::{
+    LeadAction, LeadBatch, LeadsImported, ListChange, ListExpiry, ListSettings, NewLead,
+};
 pub use self::observation::{DelayedObservation, Observation};
 pub use self::task::{NewOptOut, PacingPlan, TaskBatch, TaskChange, TaskReply};
 pub use self::wrap_up::WrapUpSubmission;
@@ -927,4 +931,7 @@ pub enum Rejection {
     /// Invalid Follow Me settings.
     #[error("{0}")]
     FollowMe(FollowMeError),
+    /// A lead list cannot be loaded or changed.
+    #[error("{0}")]
+    List(crate::outbound::list::ListError),
 }

@@ -180,6 +180,8 @@ pub struct State {
     pub messages: RowTable<VoicemailRow>,
     /// Campaigns that have tasks, or have had some.
     pub campaigns: RowTable<CampaignRow>,
+    /// Lead lists.
+    pub lead_lists: RowTable<crate::outbound::list::LeadList>,
     /// How far the duties have come that one node carries out for all.
     pub progress: RowTable<JobCursor>,
     /// Open and overdue cases, for each kind that has some.
@@ -242,7 +244,7 @@ pub struct State {
 impl State {
     /// Every table, in the order in which changes are written. The hash of the state depends on
     /// this order.
-    pub(crate) fn tables(&mut self) -> [&mut dyn StoredTable; 45] {
+    pub(crate) fn tables(&mut self) -> [&mut dyn StoredTable; 46] {
         // Every field is named here, so that none can be forgotten.
         let Self {
             nodes,
@@ -290,6 +292,7 @@ impl State {
             acknowledgements,
             quarantine,
             job_queues,
+            lead_lists,
             // Stored in other ways.
             meta: _,
             compare: _,
@@ -360,6 +363,7 @@ impl State {
             acknowledgements,
             quarantine,
             job_queues,
+            lead_lists,
         ]
     }
 

@@ -18,6 +18,7 @@ use crate::ids::{AgentId, CallId, CampaignName, ClientName};
 use crate::limits;
 use crate::outbound::campaign::CampaignRow;
 use crate::outbound::compliance::ComplianceRow;
+use crate::outbound::list::{LeadList, ListKey};
 use crate::outbound::recipient::EMAIL;
 use crate::outbound::task::keys;
 use crate::outbound::task::{OptOut, Task};
@@ -44,6 +45,7 @@ register! {
     CANARY<CanaryRow, TenantKey<String>> in canaries,
     FAQ,
     CAMPAIGN<CampaignRow, TenantKey<CampaignName>> in campaigns,
+    LEAD_LIST<LeadList, ListKey> in lead_lists,
     TASK,
     TASK_INDEX,
     OPT_OUT,
@@ -190,10 +192,21 @@ pub const CAMPAIGN: Declaration<CampaignRow, TenantKey<CampaignName>> = Declarat
     retention: Retention::Until("replaced"),
 };
 
+pub const LEAD_LIST: Declaration<LeadList, ListKey> = Declaration {
+    table: Table::LeadList,
+    level: 3,
+    contents: "Lead lists: settings, headings and counters",
+    key: Key::memory(LeadList::list_key),
+    client: Client::Own(|at, row| at.campaign_client(&row.campaign)),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("deleted, or past the retention of their last lead"),
+};
+
 pub const TASK: Declaration<Task> = Declaration {
     table: Table::Task,
     level: 1,
-    contents: "Campaign tasks, from their completion: number, customer, consent and calls",
+    contents: "Campaign tasks and leads, from their completion: numbers, columns, customer, consent and calls",
     key: Key::Disk(|row| keys::task(&row.tenant, row.id)),
     client: Client::Own(|at, row| at.campaign_client(&row.campaign)),
     subject: Subject::Own(
@@ -293,7 +306,7 @@ pub const STATEMENT: Declaration<StatementRow> = Declaration {
 
 fn task_identity(_: &Context<'_>, row: &Task) -> SubjectIdentity {
     let mut identity =
-        SubjectIdentity::new(&row.tenant, row.customer.as_ref()).with_numbers([row.number]);
+        SubjectIdentity::new(&row.tenant, row.customer.as_ref()).with_numbers(row.known_numbers());
     // Another customer may share the address.
     let address = row
         .data
@@ -301,6 +314,7 @@ fn task_identity(_: &Context<'_>, row: &Task) -> SubjectIdentity {
         .get(EMAIL)
         .filter(|_| row.customer.is_none());
     identity.emails.extend(address.cloned());
+    identity.emails.extend_from_slice(&row.lead.emails);
     identity
 }
 

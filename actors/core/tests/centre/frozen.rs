@@ -126,6 +126,7 @@ fn tables_keep_their_numbers() {
         (49, "canary"),
         (50, "subscription"),
         (51, "campaign"),
+        (45, "lead_list"),
         (57, "message"),
         (58, "case_sum"),
         (59, "erasure"),

@@ -112,6 +112,7 @@ pub fn is_for_a_call(key: &[u8]) -> bool {
         | Deadline::EmailIndex(_)
         | Deadline::SmsParts(_)
         | Deadline::ImportUndo(..)
+        | Deadline::LeadLists
         | Deadline::Voicemail(_)
         | Deadline::RedateSweep
         | Deadline::Merge(..) => false,

@@ -271,6 +271,11 @@ impl State {
         self.pruned = PruneCursors::default();
         self.meta.clock.has_stale_hours = !self.hours.is_empty();
         let now = self.meta.now;
+        for list in self.lead_lists.iter_mut_if(|list| !list.lanes.is_empty()) {
+            for lane in &mut list.lanes {
+                lane.closed_until = TimeMs(0);
+            }
+        }
         for row in self.acknowledgements.iter_mut_if(|row| row.at > now) {
             row.at = now;
         }
@@ -313,6 +318,7 @@ fn timescale(deadline: &Deadline) -> Timescale {
         | Deadline::CasesOf(..)
         | Deadline::Merge(..)
         | Deadline::ImportUndo(..)
+        | Deadline::LeadLists
         | Deadline::Voicemail(_)
         | Deadline::DurationWarning(..)
         | Deadline::Duration(..)

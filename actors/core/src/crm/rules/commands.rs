@@ -121,6 +121,19 @@ impl State {
                 return Ok(Reply::Task(TaskReply::Made { task: id, is_new }));
             }
             TaskChange::List(batch) => return self.add_task_batch(rows, tenant, batch),
+            TaskChange::Import(batch) => {
+                let imported = self.import_leads(rows, tenant, batch)?;
+                self.cancel_withdrawn_previews(rows);
+                return Ok(Reply::Task(TaskReply::Imported(Box::new(imported))));
+            }
+            TaskChange::ChangeList {
+                campaign,
+                list,
+                change,
+            } => {
+                self.change_list(&(tenant.clone(), campaign, list), change)?;
+                self.cancel_withdrawn_previews(rows);
+            }
             TaskChange::Agentless(campaign) => {
                 self.run_agentless(rows, &(tenant.clone(), campaign))?
             }

@@ -45,6 +45,9 @@ impl Reply {
             Self::Task(TaskReply::Listed { refused, .. }) => {
                 refused.iter().any(|(_, why)| person.is_named_in(why))
             }
+            Self::Task(TaskReply::Imported(done)) => {
+                done.refused.iter().any(|(_, why)| person.is_named_in(why))
+            }
             _ => false,
         }
     }

@@ -38,14 +38,16 @@ pub(crate) struct PendingTaskCalls {
     pub(crate) refunds: Vec<(TenantKey<CallProvider>, TaskId, CallId)>,
     /// Records of the entry that were looked at.
     pub(crate) records: usize,
+    /// A step of the lists' bulk operations is due.
+    pub(crate) sweeps_lists: bool,
 }
 
 /// A task that is to be made. Nothing refuses it any more.
 pub(crate) struct PlannedTask {
-    wish: NewTask,
-    number: E164,
-    due: TimeMs,
-    consent: String,
+    pub(super) wish: NewTask,
+    pub(super) number: E164,
+    pub(super) due: TimeMs,
+    pub(super) consent: String,
 }
 
 /// A task that was asked for.
@@ -128,7 +130,12 @@ impl State {
             .campaigns
             .get(&key)
             .map_or(0, |row| row.counts.remaining());
-        let is_full = open >= limits::TASKS_PER_CAMPAIGN;
+        let limit = if self.has_level(3) {
+            limits::LEADS_PER_CAMPAIGN
+        } else {
+            limits::TASKS_PER_CAMPAIGN
+        };
+        let is_full = open >= limit;
         if is_full && open_task(rows, tenant, &wish, number).is_none() {
             let what = format!(
                 "campaign {} has {open} open tasks, and takes no more",
@@ -150,20 +157,34 @@ impl State {
         tenant: &TenantId,
         planned: PlannedTask,
     ) -> AddedTask {
+        if let Some(open) = open_task(rows, tenant, &planned.wish, planned.number) {
+            let id = open.id;
+            self.join_task(rows, open, planned.wish);
+            return AddedTask { id, is_new: false };
+        }
+        let task = self.build_task(tenant, planned);
+        let id = self.insert_task(rows, task);
+        AddedTask { id, is_new: true }
+    }
+
+    /// Gives a new task its id, and writes it.
+    pub(super) fn insert_task(&mut self, rows: &mut dyn Rows, task: Task) -> TaskId {
+        let id = TaskId(self.mint_id());
+        self.write_task(rows, None, Task { id, ..task });
+        id
+    }
+
+    /// A planned task, still without an id.
+    pub(super) fn build_task(&self, tenant: &TenantId, planned: PlannedTask) -> Task {
         let PlannedTask {
             wish,
             number,
             due,
             consent,
         } = planned;
-        if let Some(open) = open_task(rows, tenant, &wish, number) {
-            let id = open.id;
-            self.join_task(rows, open, wish);
-            return AddedTask { id, is_new: false };
-        }
         let now = self.meta.now;
-        let task = Task {
-            id: TaskId(self.mint_id()),
+        Task {
+            id: TaskId::default(),
             tenant: tenant.clone(),
             campaign: wish.campaign,
             customer: wish.customer,
@@ -188,10 +209,8 @@ impl State {
             response: Default::default(),
             refunds: Default::default(),
             disputed: None,
-        };
-        let id = task.id;
-        self.write_task(rows, None, task);
-        AddedTask { id, is_new: true }
+            lead: Default::default(),
+        }
     }
 
     /// An open task is wanted once more. One of no case becomes that of the case, with its agent and time; for the same
@@ -436,8 +455,11 @@ impl State {
         before: Option<&Task>,
         mut task: Task,
     ) {
-        // One that has ended is kept so long from its end on, also if its customer is merged into another one.
-        let is_given = |before: &Task| !before.state.is_open() && before.customer != task.customer;
+        // Retention counts from a task's end, even if its customer is merged or its list is deleted later.
+        let is_given = |before: &Task| {
+            !before.state.is_open()
+                && (before.customer != task.customer || before.lead.list != task.lead.list)
+        };
         if !before.is_some_and(is_given) {
             task.changed_at = self.meta.now;
         }
@@ -447,6 +469,7 @@ impl State {
         if let Some((spec, before)) = spec.zip(before) {
             spec.content.score_task(before, &mut task);
         }
+        self.assign_lane(before, &mut task);
         let old = before.map_or_else(Vec::new, keys::index_rows);
         let new = keys::index_rows(&task);
         let mut writer = self.writer(rows);
@@ -457,6 +480,7 @@ impl State {
             writer.put_bytes(Table::TaskIndex, key, Vec::new());
         }
         writer.put(Table::Task, &keys::task(&task.tenant, task.id), &task);
+        self.recount_lead(rows, before, Some(&task));
         // Formulas do not see when it is due.
         let same = |before: &Task| {
             let is_same = before.customer == task.customer && before.state == task.state;
@@ -591,7 +615,7 @@ fn check_wish(site: &Site, wish: &NewTask) -> Result<(), Rejection> {
 }
 
 /// The number that is to be called for a new task, or else the key of its e-mail address.
-fn number_of(
+pub(super) fn number_of(
     rows: &dyn Rows,
     tenant: &TenantId,
     wish: &NewTask,

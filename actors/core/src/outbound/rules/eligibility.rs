@@ -11,11 +11,10 @@ use crate::ids::{CampaignName, Extension, TaskId, TrunkName};
 use crate::limits;
 use crate::number::E164;
 use crate::outbound::rules::call_list::campaign_of;
-use crate::outbound::task::{
-    Attempt, Task, TaskState, is_do_not_call, keys, read_task, tasks_of_person,
-};
+use crate::outbound::rules::lanes::DialCursor;
+use crate::outbound::task::{Attempt, Task, TaskState, is_do_not_call, read_task, tasks_of_person};
 use crate::pbx::dial_plan::{Destination, outbound_route};
-use crate::ports::{Rows, Table};
+use crate::ports::Rows;
 use crate::security::spending::Limit;
 use crate::site::{CampaignSpec, DiallingMode, Site, local_ms};
 use crate::state::command::Rejection;
@@ -73,21 +72,14 @@ impl State {
         if !self.is_campaign_active(&site, name, spec) {
             return Err(nobody());
         }
-        let list = keys::waiting(tenant, name);
-        let mut after: Option<Vec<u8>> = None;
+        let mut cursor = DialCursor::default();
         for _ in 0..limits::TASKS_LOOKED_AT {
-            let next = rows
-                .scan(Table::TaskIndex, &list, after.as_deref(), 1)
-                .pop();
-            let next =
-                next.filter(|(key, _)| keys::time_of(key).is_some_and(|due| due <= self.meta.now));
-            let (key, _) = next.ok_or_else(nobody)?;
-            if let Some(task) = keys::id_of(&key).and_then(|id| read_task(rows, tenant, id))
+            let next = self.next_due_task(rows, (&*site, spec), name, &mut cursor);
+            if let Some(task) = read_task(rows, tenant, next.ok_or_else(nobody)?)
                 && let Some(found) = self.check_eligibility(rows, (&*site, spec), task, how)?
             {
                 return Ok(found);
             }
-            after = Some(key);
         }
         Err(nobody())
     }
@@ -100,6 +92,9 @@ impl State {
         before: Task,
         how: Outreach<'_>,
     ) -> Result<Option<EligibleTask>, Rejection> {
+        if self.is_list_inactive(&before) {
+            return Ok(None);
+        }
         let mut task = before.clone();
         let customer = task.customer.as_ref().filter(|_| task.is_main_number);
         let customer = customer.and_then(|id| read_customer(rows, &site.tenant, id));

@@ -176,10 +176,14 @@ impl State {
         if let Some((_, why)) = self.agentless_exclusion(rows, (site, spec), &task) {
             return Some(WithholdReason::Cancelled(why));
         }
-        let is_paused = self
-            .campaigns
-            .get(&(task.tenant, task.campaign))
-            .is_some_and(|row| row.is_paused);
+        if self.list_of(&task).is_some_and(|list| list.has_ended(now)) {
+            return Some(WithholdReason::Cancelled("the lead's list has ended"));
+        }
+        let is_paused = self.is_list_inactive(&task)
+            || self
+                .campaigns
+                .get(&(task.tenant, task.campaign))
+                .is_some_and(|row| row.is_paused);
         let waits = is_paused
             || self
                 .calling_hours_open_at(site, spec, task.number)

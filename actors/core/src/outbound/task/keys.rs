@@ -2,7 +2,7 @@
 //! that says what they are for, and end with the id of the task.
 
 use super::{Task, TaskState};
-use crate::ids::{AgentId, CampaignName, CaseId, ClientName, CustomerId, TaskId, TenantId};
+use crate::ids::{AgentId, CampaignName, CaseId, ClientName, CustomerId, ListId, TaskId, TenantId};
 use crate::number::E164;
 use crate::time::TimeMs;
 
@@ -71,7 +71,48 @@ pub fn opt_out(tenant: &TenantId, number: E164) -> Vec<u8> {
     dnc_entry(tenant, None, number)
 }
 
-/// Beginning of the index rows of the tasks of a campaign that wait, in the order in which anybody may take them.
+/// Prefix of the keys of a campaign's lead lists.
+pub fn lists(tenant: &TenantId, campaign: &CampaignName) -> Vec<u8> {
+    [
+        of_tenant(tenant).as_slice(),
+        campaign.as_str().as_bytes(),
+        &[0],
+    ]
+    .concat()
+}
+
+/// Key of a lead list.
+pub fn list(tenant: &TenantId, campaign: &CampaignName, id: ListId) -> Vec<u8> {
+    then(lists(tenant, campaign), id.0)
+}
+
+/// Prefix of the index of a list's leads, in file order.
+pub fn by_list(tenant: &TenantId, list: ListId) -> Vec<u8> {
+    then(index(tenant, b'm', ""), list.0)
+}
+
+/// The row in that index for a lead's line and id.
+pub fn list_member(tenant: &TenantId, list: ListId, (line, id): (u64, TaskId)) -> Vec<u8> {
+    then(then(by_list(tenant, list), line), id.0)
+}
+
+/// The line and id in such a row.
+pub fn position_of(key: &[u8]) -> Option<(u64, TaskId)> {
+    Some((time_of(key)?.0, id_of(key)?))
+}
+
+/// Prefix of the index of a lane's leads, by due time.
+pub fn lane(tenant: &TenantId, list: ListId, zone: u32, is_priority: bool) -> Vec<u8> {
+    let of_list = then(index(tenant, b'q', ""), list.0);
+    then(of_list, (u64::from(zone) << 1) | u64::from(is_priority))
+}
+
+/// Prefix of the index of a campaign's leads with one ID, newest first.
+pub fn by_external_id(tenant: &TenantId, campaign: &CampaignName, hash: u64) -> Vec<u8> {
+    then(index(tenant, b'i', campaign.as_str()), hash)
+}
+
+/// Prefix of the index of a campaign's waiting tasks that are on no list, by the time at which anybody may take them.
 pub fn waiting(tenant: &TenantId, campaign: &CampaignName) -> Vec<u8> {
     index(tenant, b'w', campaign.as_str())
 }
@@ -146,10 +187,21 @@ pub fn time_of(key: &[u8]) -> Option<TimeMs> {
 /// All index rows of a task.
 pub fn index_rows(task: &Task) -> Vec<Vec<u8>> {
     let (tenant, id) = (&task.tenant, task.id);
-    let mut rows = vec![
-        newest_first(by_campaign(tenant, &task.campaign), id),
-        newest_first(by_number(tenant, task.number), id),
-    ];
+    let lead = &task.lead;
+    let mut rows = vec![newest_first(by_campaign(tenant, &task.campaign), id)];
+    for number in task.known_numbers() {
+        rows.push(newest_first(by_number(tenant, number), id));
+    }
+    rows.extend(
+        lead.list
+            .map(|list| list_member(tenant, list, (lead.line, id))),
+    );
+    if let Some(hash) = lead.id_hash {
+        rows.push(newest_first(
+            by_external_id(tenant, &task.campaign, hash),
+            id,
+        ));
+    }
     if let Some(customer) = &task.customer {
         rows.push(newest_first(by_customer(tenant, customer), id));
     }
@@ -158,7 +210,10 @@ pub fn index_rows(task: &Task) -> Vec<Vec<u8>> {
     }
     match task.state {
         TaskState::Due | TaskState::Again => {
-            let waits = waiting(tenant, &task.campaign);
+            let waits = match lead.list {
+                Some(list) => lane(tenant, list, lead.zone, lead.is_priority),
+                None => waiting(tenant, &task.campaign),
+            };
             rows.push(by_time(waits, task.open_to_all_at(), id));
             if let Some(agent) = &task.agent {
                 rows.push(by_time(promised(tenant, agent), task.due, id));

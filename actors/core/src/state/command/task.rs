@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{AgentId, CallId, CampaignName, ClientName, TaskId};
+use super::{LeadBatch, LeadsImported, ListChange};
+use crate::ids::{AgentId, CallId, CampaignName, ClientName, ListId, TaskId};
 use crate::number::E164;
 use crate::outbound::campaign::ListScan;
 use crate::outbound::task::NewTask;
@@ -96,6 +97,17 @@ pub enum TaskChange {
         /// False withdraws the report.
         converted: bool,
     },
+    /// Loads leads into a list.
+    Import(LeadBatch),
+    /// Changes, recycles or deletes a list.
+    ChangeList {
+        /// Its campaign.
+        campaign: CampaignName,
+        /// The list.
+        list: ListId,
+        /// The operation.
+        change: ListChange,
+    },
 }
 
 /// The calls that the pacer asks for. `apply` starts those that the abandon limit and all other checks admit.
@@ -169,4 +181,6 @@ pub enum TaskReply {
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         reached: u64,
     },
+    /// Leads were loaded.
+    Imported(Box<LeadsImported>),
 }

@@ -81,6 +81,8 @@ pub enum Deadline {
     ImportUndo(TenantId, crate::ids::ImportRunId),
     /// A voicemail that no node has screened is delivered.
     Voicemail(crate::ids::RecordingId),
+    /// The recycling, expiry or deletion of a lead list continues.
+    LeadLists,
 }
 
 impl State {
@@ -129,6 +131,7 @@ impl State {
             | Deadline::CasesOf(..)
             | Deadline::Merge(..)
             | Deadline::ImportUndo(..)
+            | Deadline::LeadLists
             | Deadline::Voicemail(_)
             | Deadline::Ban(..) => false,
             Deadline::Minute(leg) => !self.bills.contains_key(leg),

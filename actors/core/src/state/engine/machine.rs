@@ -606,6 +606,7 @@ impl State {
         self.update_hours_state();
         let reply = self.execute(rows, command);
         self.redate_rows(rows);
+        self.sweep_lists(rows);
         self.update_respondents(rows);
         self.process_task_requests(rows);
         self.rebalance();
@@ -889,7 +890,9 @@ impl State {
             Deadline::Wait(call) => self.wait_due(call),
             Deadline::Clearing(call) => self.clearing_due(call),
             // The flush that removes them knows when to look again.
+            Deadline::LeadLists => self.batch.tasks.sweeps_lists = true,
             Deadline::Events => {
+                self.batch.tasks.sweeps_lists = true;
                 self.batch.prune = true;
                 self.batch.conversations.prune = true;
                 self.expire_in_memory();

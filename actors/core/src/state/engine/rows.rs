@@ -10,6 +10,7 @@ use crate::ids::{
     KindName, LegId, Mac, NodeId, TenantId, TokenId, TrunkName,
 };
 use crate::operations::progress::ClusterJob;
+use crate::outbound::list::ListKey;
 use crate::pbx::phone::PhoneName;
 use crate::pbx::subscription::SubscriptionKey;
 use crate::ports::Table;
@@ -77,6 +78,7 @@ keys! {
     TenantKey<HoursName>: |key| tenant_key(&key.0, key.1.as_str());
     TenantKey<KindName>: |key| tenant_key(&key.0, key.1.as_str());
     TenantKey<CampaignName>: |key| tenant_key(&key.0, key.1.as_str());
+    ListKey: |key| crate::outbound::task::keys::list(&key.0, &key.1, key.2);
     TenantKey<CallProvider>: |key| tenant_key(&key.0, &key.1.to_string());
     TenantKey<Payer>: |key| tenant_key(&key.0, &key.1.to_string());
     BanKey: |key| format!("{}\0{}", key.0, key.1).into_bytes();

@@ -23,6 +23,7 @@ use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{CallRow, LegRole};
 use strowger_core::ids::{AgentId, CallId, CampaignName, ClientName, Extension, QueueName};
 use strowger_core::operations::event::{EventRow, Value};
+use strowger_core::outbound::list::LeadList;
 use strowger_core::outbound::task::Task;
 use strowger_core::recording::RecordingRow;
 use strowger_core::security::access::{Author, TokenRow};
@@ -420,6 +421,12 @@ impl AccessScope {
                 agent.is_some_and(|agent| spec.admits_agent(own, agent))
             }
         }
+    }
+
+    /// True if a lead list is in scope.
+    pub fn sees_list(&self, site: &Site, list: &LeadList) -> bool {
+        self.sees_campaign(site, &list.campaign)
+            && self.sees_name_at(NameKind::Campaign, list.campaign.as_str(), list.id.0)
     }
 
     /// True if a task of a campaign is not hidden.

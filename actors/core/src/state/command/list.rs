@@ -1,0 +1,131 @@
+//! Commands that load and manage lead lists.
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::{CampaignName, ClientName, TaskId};
+use crate::outbound::lead::Lead;
+use crate::outbound::list::RecycleFilter;
+use crate::outbound::task::NewTask;
+use crate::time::TimeMs;
+
+/// Leads for a list, which is created if necessary.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LeadBatch {
+    /// The campaign.
+    pub campaign: CampaignName,
+    /// The list's name.
+    pub list: String,
+    /// Applied to the list before any lead is added.
+    pub settings: ListSettings,
+    /// The file's headings, in order.
+    pub columns: Vec<String>,
+    /// At most [`crate::limits::TASKS_PER_COMMAND`].
+    pub leads: Vec<NewLead>,
+    /// Also adds people whose lead is finished.
+    pub recycle: bool,
+    /// The client whose DNC list takes the marked numbers; `None` for the global list.
+    pub dnc_list: Option<ClientName>,
+}
+
+impl LeadBatch {
+    /// A batch without options.
+    pub fn new(campaign: CampaignName, list: &str, leads: Vec<NewLead>) -> Self {
+        Self {
+            campaign,
+            list: list.to_owned(),
+            settings: ListSettings::default(),
+            columns: Vec::new(),
+            leads,
+            recycle: false,
+            dnc_list: None,
+        }
+    }
+}
+
+/// A row of a lead file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewLead {
+    /// Whom to contact, and when.
+    pub task: NewTask,
+    /// The rest of the row.
+    pub lead: Lead,
+    /// What its status or DNC mark asks for.
+    pub action: LeadAction,
+}
+
+impl From<NewTask> for NewLead {
+    fn from(task: NewTask) -> Self {
+        Self {
+            task,
+            lead: Lead::default(),
+            action: LeadAction::Dial,
+        }
+    }
+}
+
+/// What an import does with a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum LeadAction {
+    /// Adds an open lead, unless the campaign knows the person.
+    Dial,
+    /// Closes the person's lead, or adds a finished one.
+    Finish,
+    /// Adds the numbers to the DNC list, and closes the person's lead or adds a closed one.
+    DoNotCall,
+    /// The same, but adds no lead.
+    Suppress,
+}
+
+/// Changes of a list's settings; `None` keeps the value.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ListSettings {
+    /// Pauses or resumes it.
+    pub is_paused: Option<bool>,
+    /// Its priority.
+    pub priority: Option<i32>,
+    /// Its expiry.
+    pub expiry: Option<ListExpiry>,
+}
+
+/// When a list expires.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ListExpiry {
+    /// It does not.
+    Never,
+    /// With this command.
+    Now,
+    /// At this time.
+    At(TimeMs),
+}
+
+/// An operation on an existing list.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ListChange {
+    /// Changes its settings.
+    Set(ListSettings),
+    /// Reopens the selected leads.
+    Recycle(RecycleFilter),
+    /// Deletes it.
+    Delete,
+}
+
+/// What became of a [`LeadBatch`]. Rows are given by their index in it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LeadsImported {
+    /// New open leads.
+    pub made: u64,
+    /// Rows whose person has an open lead.
+    pub known: u64,
+    /// Those of them whose lead is not on this list.
+    pub elsewhere: u64,
+    /// Rows whose person has a finished lead.
+    pub skipped: u64,
+    /// Rows that their status finishes.
+    pub finished: u64,
+    /// Rows that are marked do-not-call, or on the DNC list.
+    pub dnc: Vec<u64>,
+    /// Invalid rows, with the reason.
+    pub refused: Vec<(u64, String)>,
+    /// The last lead that counts in `made` or `known`.
+    pub task: Option<TaskId>,
+}
