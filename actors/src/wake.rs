@@ -18,6 +18,7 @@ pub struct WakeHub {
     watched: Arc<Waiting>,
     copies: Arc<Waiting>,
     deletions: Arc<Waiting>,
+    attachments: Arc<Waiting>,
     cards: Arc<Waiting>,
     conversations: Arc<Waiting>,
     entities: Arc<Waiting>,
@@ -73,6 +74,13 @@ impl WakeHub {
     pub fn deletions(&self) -> WakeReader {
         WakeReader {
             waiting: Arc::clone(&self.deletions),
+        }
+    }
+
+    /// Wake-ups about the files of attachments.
+    pub fn attachments(&self) -> WakeReader {
+        WakeReader {
+            waiting: Arc::clone(&self.attachments),
         }
     }
 
@@ -136,6 +144,7 @@ impl WakeHub {
             &self.watched,
             &self.copies,
             &self.deletions,
+            &self.attachments,
             &self.cards,
             &self.conversations,
             &self.entities,
@@ -166,6 +175,7 @@ impl WakeHub {
                     self.copies.add(wake.clone());
                     self.deletions.add(wake);
                 }
+                Wake::Attachment(_) => self.attachments.add(wake),
                 Wake::Card(_) => self.cards.add(wake),
                 Wake::Conversation(_) => self.conversations.add(wake),
                 Wake::Agent(_) | Wake::Queue(_) | Wake::Trunk(_) => self.entities.add(wake),

@@ -311,7 +311,7 @@ impl Node {
         let machine = strowger_platform::failpoint::from_environment(machine);
         let cluster = open(config, machine.for_node(NodeId(config.id))).await?;
         strowger_platform::clock::follow(&cluster);
-        let parts = (identity, vault, state, wakes);
+        let parts = (identity, vault, state, wakes.clone());
         let started = Self::serve(config, cluster.clone(), parts).await;
         if let Ok(node) = &started {
             let handlers = Handlers {
@@ -325,6 +325,9 @@ impl Node {
                 Arc::clone(&node.telephony.shared().recordings),
                 config.data.clone(),
             );
+            node.context.spawn_job("attachment-sync", move |context| {
+                strowger_service::conversation::attachment_sync::run(context, wakes.attachments())
+            });
             node.context.spawn_job("scrub", move |context| {
                 strowger_service::cluster::scrub::run(
                     context,

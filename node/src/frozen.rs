@@ -10,6 +10,7 @@ use strowger_core::state::FEATURE_LEVEL;
 use strowger_frozen::Listing;
 use strowger_platform::peer::{BlobChunk, BlobsPresent, PeerRequest, PeerStatus, SipMessages};
 use strowger_platform::secrets::DigestHashes;
+use strowger_recording::attachments::AttachmentRequest;
 use strowger_recording::chunk::ChunkIndex;
 use strowger_telephony::failover::checkpoint::{Checkpoint, KeyedCheckpoint};
 use strowger_telephony::failover::peer_relay::PeerRelayMessage;
@@ -32,6 +33,7 @@ fn checkpoints_secrets_and_messages_keep_their_encodings() {
     let listing = add::<BlobsPresent>(listing, "Held");
     let listing = add::<ChunkIndex>(listing, "Passages");
     let listing = add::<SipMessages>(listing, "SipMessages");
+    let listing = add::<AttachmentRequest>(listing, "AttachmentRequest");
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/frozen");
     listing.check(&folder, FEATURE_LEVEL);
 }

@@ -110,7 +110,10 @@ fn main() -> ExitCode {
         } => setup::join(&options, &token, witness),
         Verb::Move(options) => setup::relocate(&options),
         Verb::Run { config } => run(&config),
-        Verb::Doctor { data, output } => doctor::run(&data, output),
+        Verb::Doctor { data, output } => {
+            let files = strowger_recording::attachments::AttachmentStore::new(&data);
+            doctor::run(&data, output, |file| files.get(file).is_some())
+        }
         Verb::Backup(options) => strowger_backup::backup(&options),
         Verb::Restore(options) => strowger_backup::restore(&options),
         Verb::Migrate(options) => migrate::migrate(&options),

@@ -11,8 +11,10 @@ use strowger_platform::blobs::Blobs;
 use strowger_platform::certificate::Certificates;
 use strowger_platform::limits;
 use strowger_platform::peer::{
-    ACTORS, ActorRequest, BlobChunk, BlobsPresent, EDGE, PeerRequest, SipMessages, status,
+    ACTORS, ATTACHMENTS, ActorRequest, BlobChunk, BlobsPresent, EDGE, PeerRequest, SipMessages,
+    status,
 };
+use strowger_recording::attachments::Attachments;
 use strowger_recording::chunk::ChunkIndex;
 use strowger_recording::writer::Recordings;
 use strowger_sip::endpoint::Endpoint;
@@ -32,6 +34,7 @@ pub struct PeerService {
     own: Weak<Self>,
     cluster: Cluster,
     blobs: Arc<Blobs>,
+    attachments: Attachments,
     certificates: Certificates,
     daemon: Handle,
     messages: OnceLock<mpsc::Sender<(NodeNumber, Vec<u8>)>>,
@@ -50,6 +53,7 @@ impl PeerService {
         Arc::new_cyclic(|own| Self {
             own: own.clone(),
             cluster: cluster.clone(),
+            attachments: Attachments::new(cluster, blobs.store().data_dir()),
             blobs,
             certificates,
             daemon: Handle::current(),
@@ -173,6 +177,7 @@ impl PeerHandler for PeerService {
         let work = self.daemon.spawn(async move {
             match (own, body.split_first()) {
                 (Some(own), Some((&EDGE, rest))) => own.edge(from, rest).await,
+                (Some(own), Some((&ATTACHMENTS, rest))) => own.attachments.serve(from, rest).await,
                 (Some(own), Some((&ACTORS, rest))) => {
                     let request: ActorRequest =
                         encoding::decode(rest).map_err(|_| "unreadable request")?;

@@ -2,7 +2,7 @@
 //! recovery, see [`continuous`].
 //!
 //! A backup is a folder: `rows` with every replicated row as of one entry, `blobs/` with the
-//! sound files of the site, `messages/` with what callers have spoken into mailboxes, and `manifest.json`, which is
+//! sound files of the site, `messages/` with voicemail, the file `attachments`, and `manifest.json`, which is
 //! written last. Recordings of calls are left out. The manifest has the hash of every file,
 //! and a hash of its own content. The folder contains no key and no identity: secrets in it stay
 //! sealed. On request, the key that opens them is written to a separate file, to be stored elsewhere.
@@ -12,6 +12,7 @@
 //! entries are kept.
 
 pub mod archiver;
+mod attachments;
 pub mod continuous;
 mod erased;
 mod export;

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use strowger_cluster::copy::RowsFile;
 use strowger_cluster::identity::{self, Identity};
 use strowger_cluster::offline::{self, BootstrapSource};
+use strowger_core::conversation::AttachmentFile;
 use strowger_core::ids::{ErasureId, NodeId};
 use strowger_core::operations::rules::restore_hold::restore_commands;
 use strowger_core::ports::Table;
@@ -20,12 +21,13 @@ use strowger_platform::config::NodeConfig;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::ownership::Owner;
 use strowger_platform::secrets::{SealKey, Vault};
+use strowger_recording::attachments::AttachmentStore;
 
 use super::later::LaterState;
 use super::manifest::Manifest;
 use super::messages::{self, SampleCounts};
 use super::sounds::RestoredAudio;
-use super::{continuous, erased, export};
+use super::{attachments, continuous, erased, export};
 
 /// The options of `strowgerd restore`.
 #[derive(Clone, Debug, clap::Args)]
@@ -108,6 +110,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     }
     let later = select_later(options, &manifest, later)?;
     restore_blobs(&manifest, from, &config.data).map_err(failed)?;
+    attachments::restore(&manifest, from, &config.data).map_err(failed)?;
     // Without the old key, nobody could play the audio.
     let samples = match old_key {
         Some(_) => messages::restore(&manifest, from, &config.data).map_err(failed)?,
@@ -186,6 +189,7 @@ fn found(config: &NodeConfig, restored: Restored) -> Result<(), OperatorError> {
         .map(encode_command)
         .collect();
     let (mut opened, mut lost) = (0_u64, 0_u64);
+    let (attached, mut missing) = (AttachmentStore::new(&config.data), 0);
     let edit = |table: Table, key: &[u8], value: Vec<u8>| match table {
         // The nodes that made these requests are not in the new cluster.
         Table::Reply => None,
@@ -201,6 +205,11 @@ fn found(config: &NodeConfig, restored: Restored) -> Result<(), OperatorError> {
         }
         Table::Recording => Some(sounds.rewrite_recording(&vault, old_key.as_ref(), value)),
         Table::Message => Some(sounds.rewrite_voicemail(value)),
+        Table::Attachment => {
+            let file = AttachmentFile::from_row(&value);
+            missing += u64::from(file.is_some_and(|file| attached.file_size(file.id).is_none()));
+            Some(value)
+        }
         _ => Some(value),
     };
     let founding = BootstrapSource {
@@ -223,6 +232,11 @@ fn found(config: &NodeConfig, restored: Restored) -> Result<(), OperatorError> {
     );
     carried.report.iter().for_each(|line| eprintln!("{line}"));
     sounds.report_missing(&config.data);
+    if missing > 0 {
+        eprintln!(
+            "warning: {missing} attachments are not in this backup: see `strowger explain SW1177`"
+        );
+    }
     print_next_steps(lost);
     bootstrap::load(config)?;
     let owner = Owner::for_daemon(config, None)?;

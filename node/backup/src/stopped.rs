@@ -5,17 +5,19 @@ use std::path::Path;
 use strowger_cluster::copy::RowsFile;
 use strowger_cluster::identity::Identity;
 use strowger_cluster::offline::{AsOf, RawStore, Replay};
+use strowger_core::conversation::AttachmentFile;
 use strowger_core::ids::{NodeId, RecordingId};
 use strowger_core::ports::Table;
 use strowger_core::recording::RecordingRow;
 use strowger_core::state::decode_row;
 use strowger_platform::blobs::BlobStore;
+use strowger_recording::attachments::AttachmentStore;
 use strowger_recording::chunk;
 use strowger_recording::store::Store;
 
 use crate::messages::ReferencedAudio;
-use crate::take::{BackupFiles, OmittedAudio, WriteTarget};
-use crate::{FileHash, Manifest, export};
+use crate::take::{BackupFiles, OmittedFiles, WriteTarget};
+use crate::{FileHash, Manifest, attachments, export};
 
 /// Writes the backup into `folder`, except for the manifest.
 pub(crate) fn write(
@@ -23,7 +25,7 @@ pub(crate) fn write(
     (data, identity): (&Path, &Identity),
     folder: &Path,
     with_recordings: bool,
-) -> Result<(Manifest, OmittedAudio), String> {
+) -> Result<(Manifest, OmittedFiles), String> {
     let text = |error: std::io::Error| error.to_string();
     let replay = catch_up(node, NodeId(identity.node))?;
     let rows = folder.join("rows");
@@ -46,7 +48,15 @@ pub(crate) fn write(
         files.end().map_err(text)?;
     }
     let mut spoken = ReferencedAudio::default();
-    RowsFile::read(&rows, |table, _, value| spoken.visit_row(table, value)).map_err(text)?;
+    let mut attached = Vec::new();
+    RowsFile::read(&rows, |table, _, value| {
+        spoken.visit_row(table, value);
+        if table == Table::Attachment {
+            attached.extend(AttachmentFile::from_row(value));
+        }
+    })
+    .map_err(text)?;
+    let attachments = copy_attachments(data, &attached, &mut files)?;
     if with_recordings {
         spoken.messages.append(&mut spoken.recordings);
     }
@@ -65,7 +75,8 @@ pub(crate) fn write(
         "the node is stopped: this backup has its data as of {}; other nodes may have newer data",
         exported.meta.now
     );
-    let left_out = OmittedAudio {
+    let left_out = OmittedFiles {
+        attachments,
         recordings: spoken.recordings.len() as u64,
         silent,
         roomless: files.roomless,
@@ -106,6 +117,31 @@ fn catch_up(node: &RawStore, id: NodeId) -> Result<Replay, String> {
         ));
     }
     Ok(replay)
+}
+
+/// Returns how many are missing or corrupt.
+fn copy_attachments(
+    data: &Path,
+    attached: &[AttachmentFile],
+    files: &mut BackupFiles<'_>,
+) -> Result<u64, String> {
+    if !attached.is_empty() {
+        files
+            .begin(attachments::PACK.to_owned())
+            .map_err(|why| why.to_string())?;
+    }
+    let (store, mut missing) = (AttachmentStore::new(data), 0);
+    for file in attached {
+        match store.get(file) {
+            Some(content) => {
+                files.add(&attachments::record_header(file))?;
+                files.add(&content)?;
+            }
+            None => missing += 1,
+        }
+    }
+    files.end().map_err(|why| why.to_string())?;
+    Ok(missing)
 }
 
 /// Returns the number of intact samples.

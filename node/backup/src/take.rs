@@ -184,7 +184,7 @@ async fn take(source: Source<'_>, options: &BackupOptions, to: &Path) -> Result<
         }
         Ok((manifest, left_out))
     };
-    let (manifest, left_out): (Manifest, OmittedAudio) = match written.await {
+    let (manifest, left_out): (Manifest, OmittedFiles) = match written.await {
         Ok(written) => written,
         Err(fault) => {
             // The files are useless, and nobody would take the folder's temporary name for a
@@ -207,9 +207,11 @@ async fn take(source: Source<'_>, options: &BackupOptions, to: &Path) -> Result<
     Ok(())
 }
 
-/// Sounds that are not in a backup, although the rows speak of them.
+/// Files that a backup lacks, although its rows refer to them.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct OmittedAudio {
+pub(crate) struct OmittedFiles {
+    /// Attachments that no reachable node has.
+    pub(crate) attachments: u64,
     /// Recordings of calls.
     pub(crate) recordings: u64,
     /// Messages in mailboxes that no machine has, or none that answers.
@@ -218,9 +220,15 @@ pub(crate) struct OmittedAudio {
     pub(crate) roomless: u64,
 }
 
-impl OmittedAudio {
+impl OmittedFiles {
     /// Says so on standard error.
     fn tell(self) {
+        if self.attachments > 0 {
+            eprintln!(
+                "warning: {} attachments are not included: no reachable node has an intact copy",
+                self.attachments
+            );
+        }
         if self.recordings > 0 {
             eprintln!(
                 "the audio of {} call recordings is not included: add --recordings to include it",
@@ -329,7 +337,7 @@ async fn receive(
     token: &str,
     folder: &Path,
     with_recordings: bool,
-) -> Result<(Manifest, OmittedAudio), OperatorError> {
+) -> Result<(Manifest, OmittedFiles), OperatorError> {
     let body = request(config, identity, token, with_recordings).await?;
     let mut stream = BufReader::new(pipe(body).map_err(|error| unreachable(config, error))?);
     let taken = write_frames(&mut stream, folder).await;
@@ -492,7 +500,7 @@ fn parse<T: DeserializeOwned>(content: &[u8]) -> Result<T, String> {
 async fn write_frames(
     stream: &mut (impl AsyncRead + Unpin),
     folder: &Path,
-) -> Result<(Manifest, OmittedAudio), String> {
+) -> Result<(Manifest, OmittedFiles), String> {
     let said = |error: std::io::Error| error.to_string();
     let mut hasher = blake3::Hasher::new();
     let (kind, content, _) = frame(stream, &mut hasher).await?;
@@ -529,6 +537,9 @@ async fn write_frames(
                 let id = id.map_err(|_| "invalid voicemail or recording ID")?;
                 files.next = WriteTarget::Message(RecordingId(u64::from_be_bytes(id)));
             }
+            BackupFrameKind::Attachments => files
+                .begin(crate::attachments::PACK.to_owned())
+                .map_err(said)?,
             BackupFrameKind::Piece => files.add(&content)?,
             BackupFrameKind::End => {
                 let end: BackupTrailer = parse(&content)?;
@@ -541,7 +552,8 @@ async fn write_frames(
         }
     };
     files.sync().map_err(said)?;
-    let left_out = OmittedAudio {
+    let left_out = OmittedFiles {
+        attachments: end.missing_attachments,
         recordings: end.recordings,
         silent: end.silent,
         roomless: files.roomless,
@@ -608,6 +620,7 @@ mod tests {
             blake3: blake3::hash(&sent).to_hex().to_string(),
             recordings: 3,
             silent: 1,
+            missing_attachments: 0,
         };
         let end = serde_json::to_vec(&end).expect("JSON");
         send(&mut sent, BackupFrameKind::End, &end);

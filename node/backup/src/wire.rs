@@ -7,6 +7,7 @@ use axum::body::{Body, Bytes};
 use serde::{Deserialize, Serialize};
 use strowger_cluster::copy::CopyPosition;
 use strowger_core::cluster::meta::MetaRow;
+use strowger_core::conversation::AttachmentFile;
 use strowger_core::ids::{BlobId, RecordingId};
 use strowger_core::ports::Table;
 use strowger_core::state::decode_row;
@@ -35,6 +36,8 @@ pub(super) enum BackupFrameKind {
     End = 5,
     /// The id of a message. Its sound follows, if there is any.
     Message = 6,
+    /// The pack of attachments begins here.
+    Attachments = 7,
 }
 
 impl BackupFrameKind {
@@ -46,6 +49,7 @@ impl BackupFrameKind {
             Self::Piece,
             Self::End,
             Self::Message,
+            Self::Attachments,
         ];
         all.into_iter().find(|kind| *kind as u8 == byte)
     }
@@ -76,9 +80,12 @@ pub(super) struct BackupTrailer {
     /// Messages whose sound is not whole on the nodes that answer.
     #[serde(default)]
     pub(super) silent: u64,
+    /// Attachments that no reachable node has.
+    #[serde(default)]
+    pub(super) missing_attachments: u64,
 }
 
-/// A backup of this node's rows, its sound files and all messages as a response body. Only one at a time. It ends
+/// A backup of this node's rows, audio files, voicemail and attachments as a response body. Only one at a time. It ends
 /// early, without its last frame, if a row is damaged or the reader is too slow.
 ///
 /// # Errors
@@ -177,6 +184,7 @@ async fn send(
     sender.json(BackupFrameKind::Head, &head).await?;
     let mut rows = 0;
     let mut meta: Option<MetaRow> = None;
+    let mut attachments = Vec::new();
     let mut spoken = ReferencedAudio::default();
     while let Some(some) = copy.next().await.map_err(|error| error.to_string())? {
         rows += some.rows();
@@ -184,6 +192,10 @@ async fn send(
             meta = decode_row(found);
         }
         spoken.visit_rows(&some);
+        attachments.extend(
+            some.values(Table::Attachment)
+                .filter_map(AttachmentFile::from_row),
+        );
         sender.frame(BackupFrameKind::Rows, &some.encoded()).await?;
     }
     drop(copy);
@@ -199,6 +211,7 @@ async fn send(
             sender.frame(BackupFrameKind::Piece, piece).await?;
         }
     }
+    let missing_attachments = send_attachments(context, attachments, sender).await?;
     if with_recordings {
         spoken.messages.append(&mut spoken.recordings);
     }
@@ -210,8 +223,39 @@ async fn send(
         blake3: sender.hasher.finalize().to_hex().to_string(),
         recordings: spoken.recordings.len() as u64,
         silent,
+        missing_attachments,
     };
     sender.json(BackupFrameKind::End, &end).await
+}
+
+/// Returns how many no reachable node has.
+async fn send_attachments(
+    context: &NodeContext,
+    files: Vec<AttachmentFile>,
+    sender: &mut Sender,
+) -> Result<u64, String> {
+    if !files.is_empty() {
+        sender.frame(BackupFrameKind::Attachments, &[]).await?;
+    }
+    let mut missing = 0;
+    for file in files {
+        let Ok(content) = context.attachments.read_file(file).await else {
+            missing += u64::from(!context.attachments.is_deleted(file.id));
+            // Keeps the reader's stall timeout from expiring.
+            sender.frame(BackupFrameKind::Piece, &[]).await?;
+            continue;
+        };
+        sender
+            .frame(
+                BackupFrameKind::Piece,
+                &crate::attachments::record_header(&file),
+            )
+            .await?;
+        for piece in content.chunks(limits::BLOB_PIECE_BYTES) {
+            sender.frame(BackupFrameKind::Piece, piece).await?;
+        }
+    }
+    Ok(missing)
 }
 
 /// Sends the sound of these messages, passage by passage: all together they may be gigabytes. Returns how many are not

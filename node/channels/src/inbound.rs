@@ -20,8 +20,14 @@ pub(crate) async fn store(
         check(context, inbound.clone(), &files)?;
     }
     for file in files {
-        let stored =
-            conversation::upload(context, None, &file.name, &file.media_type, &file.bytes).await?;
+        let stored = conversation::upload(
+            context,
+            None,
+            &file.name,
+            &file.media_type,
+            file.bytes.into(),
+        )
+        .await?;
         inbound.content.attachments.push(stored);
     }
     conversation::receive(context, inbound).await

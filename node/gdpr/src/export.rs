@@ -391,12 +391,20 @@ impl<'a> Dossier<'a> {
             .flat_map(|message| message.content.attachments)
             .chain(stored)
         {
-            if written.insert(file.id)
-                && let Some(bytes) = read::attachment_bytes(&*self.rows, file.id)
-            {
-                archive.start_file(conversations::path(&file), options())?;
-                archive.write_all(&bytes)?;
+            if !written.insert(file.id) {
+                continue;
             }
+            let path = conversations::path(&file);
+            let (path, bytes) = match self.handle.block_on(self.context.attachments.read(file.id)) {
+                Ok(Some(bytes)) => (path, bytes),
+                Ok(None) => continue,
+                Err(fault) => (
+                    format!("{path}.MISSING.txt"),
+                    fault.to_string().into_bytes(),
+                ),
+            };
+            archive.start_file(path, options())?;
+            archive.write_all(&bytes)?;
         }
         Ok(())
     }

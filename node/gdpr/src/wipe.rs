@@ -109,6 +109,15 @@ async fn clean(context: &Arc<NodeContext>, upto: u64) -> Result<Option<&'static 
     let archived =
         backup.wait_for(|progress| progress.as_ref().is_none_or(|own| own.index >= upto));
     drop(tokio::time::timeout(limits::WIPE_EVERY, archived).await);
+    let collected = context.attachments.on_disk(|files| {
+        files
+            .orphans()?
+            .into_iter()
+            .try_for_each(|id| files.collect(id))
+    });
+    collected
+        .await
+        .map_err(|why| format!("attachments: {why}"))?;
     let wiped = context.cluster.wipe(upto).await;
     let is_clean = wiped.map_err(|why| why.to_string())?;
     Ok((!is_clean).then_some("still in use by a backup or a lagging node"))

@@ -71,13 +71,17 @@ impl Queue for FaxQueue {
                 },
             )?
             .content;
-            let pdf = read::attachment_bytes(rows, content.attachments.first()?.id)?;
+            let pdf = content.attachments.first()?.id;
             Some((read::conversation(rows, id)?, pdf, content.text))
         });
-        let (row, bytes, warning) = match stored.await {
+        let (row, pdf, warning) = match stored.await {
             Ok(Some(fax)) => fax,
             Ok(None) => return self.dead_letter(EXPIRED),
             Err(error) => return Err(Failure::temporary(error.0.what)),
+        };
+        let bytes = self.context.attachments.read(pdf).await;
+        let Some(bytes) = bytes.map_err(|fault| Failure::temporary(fault.what))? else {
+            return self.dead_letter(EXPIRED);
         };
         let line = row.account.name();
         let to = self

@@ -1,13 +1,15 @@
 //! `strowgerd doctor --data DIR`: examines the data of a node that does not run.
 //!
-//! Reads every value with its checksum, the log from end to end, and every sound file with
+//! Reads every value with its checksum, the log from end to end, and every sound file and attachment with
 //! its hash; loads the state from the rows and checks its invariants. Changes nothing.
 //! `strowger doctor` is its counterpart for a cluster that runs.
 
 use std::path::Path;
 
 use serde_json::{Value, json};
-use strowger_cluster::offline::{self, StoreInspection, TableSize};
+use strowger_cluster::offline::{self, AsOf, RawStore, Replay, StoreInspection, TableSize};
+use strowger_core::conversation::AttachmentFile;
+use strowger_core::ports::Table;
 use strowger_core::state::engine::store::is_readable;
 use strowger_core::state::{ExchangeMachine, FEATURE_LEVEL, SharedState, Wake, WakeSink};
 
@@ -42,18 +44,29 @@ struct BlobsFound {
     bytes: u64,
 }
 
-/// Examines the data folder `data`, and prints its contents and its faults.
+/// Examines the data folder `data`, and prints its contents and its faults. `has_attachment` verifies a file.
 ///
 /// # Errors
 /// [`code::DATA_UNWELL`] if anything is wrong; other codes if a daemon uses the folder, or
 /// there is nothing to examine.
-pub fn run(data: &Path, output: Output) -> Result<(), OperatorError> {
+pub fn run(
+    data: &Path,
+    output: Output,
+    has_attachment: impl Fn(&AttachmentFile) -> bool,
+) -> Result<(), OperatorError> {
     let state = SharedState::default();
     let mut machine = ExchangeMachine::new(state.clone(), Box::new(NoopWakeSink));
     let surveyed = offline::inspect_store(data, &mut machine, is_readable);
     let mut survey = surveyed.map_err(|error| {
         OperatorError::from_error(code::DATA_FOLDER, &error, REJOIN).at(data.display().to_string())
     })?;
+    // A damaged store would only be reported twice.
+    if survey.restored
+        && survey.wrong == 0
+        && let Err(why) = examine_attachments(&mut survey, machine, data, has_attachment)
+    {
+        survey.add_finding("attachments", why);
+    }
     let blobs = examine_state(&mut survey, &state, data);
     let text = match output {
         Output::Table => table(&survey, &state, &blobs),
@@ -115,6 +128,23 @@ fn examine_state(survey: &mut StoreInspection, state: &SharedState, data: &Path)
         }
     }
     found
+}
+
+fn examine_attachments(
+    survey: &mut StoreInspection,
+    machine: ExchangeMachine,
+    data: &Path,
+    has_attachment: impl Fn(&AttachmentFile) -> bool,
+) -> Result<(), String> {
+    let store = RawStore::open(data).map_err(|why| why.to_string())?;
+    let rows = Replay::stopped(&store, Box::new(machine));
+    rows.for_each(AsOf::Committed, &[Table::Attachment], |_, _, row| {
+        if let Some(file) = AttachmentFile::from_row(&row).filter(|file| !has_attachment(file)) {
+            let what = "the attachment is missing or corrupt; the node fetches it once started";
+            survey.add_finding(file.id.to_string(), what);
+        }
+        Ok(())
+    })
 }
 
 fn mean(size: &TableSize) -> u64 {

@@ -80,6 +80,12 @@ pub mod code {
     pub const RECORDING_SINGLE: &str = "SW0642";
     /// Recordings that are kept have one copy only.
     pub const RECORDINGS_UNCOPIED: &str = "SW0643";
+    /// An upload did not reach the disks of a majority.
+    pub const ATTACHMENT_NOT_STORED: &str = "SW1175";
+    /// A node lacks attachments that others may have.
+    pub const ATTACHMENTS_PENDING: &str = "SW1176";
+    /// No node has an intact copy of an attachment.
+    pub const ATTACHMENT_LOST: &str = "SW1177";
     /// The newest backup is old, or the last attempt to take one failed.
     pub const BACKUP_LATE: &str = "SW0128";
     /// An input of `strowgerd rehearse` is invalid.

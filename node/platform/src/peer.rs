@@ -20,6 +20,8 @@ use crate::certificate::{Certificate, Certificates};
 pub const EDGE: u8 = 0;
 /// First byte of an [`ActorRequest`]. A node that lacks this service says so, so it needs no feature level.
 pub const ACTORS: u8 = 1;
+/// First byte of a request about the file of an attachment.
+pub const ATTACHMENTS: u8 = 2;
 
 /// A request to the actor host of a node.
 #[derive(Serialize, Deserialize)]

@@ -1,7 +1,8 @@
-//! Storage, replication and export of call recordings and voicemail audio.
+//! Storage, replication and export of call recordings, voicemail audio and attachments.
 //!
 //! | module | purpose |
 //! |---|---|
+//! | [`attachments`] | the content of attachments, including faxes |
 //! | [`catalog`] | the rows of recordings: their keys, and which nodes have the sound |
 //! | [`chunk`] | how a passage of sound is sealed and written, with its checksums |
 //! | [`store`] | the files of this node |
@@ -23,6 +24,7 @@
 //! phones that send G.722 or Opus, only the sound above 4 kHz is lost. An hour takes 58 MB on each of the two
 //! nodes. It is encrypted on their disks and between them; the archive has plain Ogg Opus files.
 
+pub mod attachments;
 pub mod catalog;
 pub mod chunk;
 pub mod layout;

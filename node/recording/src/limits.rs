@@ -76,3 +76,19 @@ pub const SCRUB_REST: u32 = 50;
 
 /// The longest pause, because the machine may have stalled during the step.
 pub const SCRUB_PAUSE_MAX: Duration = Duration::from_secs(2);
+
+/// Attachment data per peer request. One is in flight per transfer, so little is ever queued ahead of a log entry.
+pub const ATTACHMENT_PIECE_BYTES: u64 = 128 << 10;
+
+/// After this time without a piece, the transfer starts over from another node.
+pub const ATTACHMENT_PIECE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The pause between the pieces of a replica. It leaves the thread that also carries Raft mostly idle, and limits a
+/// transfer to about 30 MB/s.
+pub const ATTACHMENT_PIECE_PAUSE: Duration = Duration::from_millis(3);
+
+/// An upload also asks the next voter for a replica after this time, in case one hangs.
+pub const ATTACHMENT_HEDGE_DELAY: Duration = Duration::from_secs(2);
+
+/// The time for one replica: the largest attachment at about 300 kB/s.
+pub const ATTACHMENT_REPLICA_TIMEOUT: Duration = Duration::from_secs(120);

@@ -1,4 +1,4 @@
-//! The files of recordings on this node: one for each recording, in folders by age.
+//! The files of recordings and attachments on this node: one for each, in folders by age.
 //!
 //! A passage always begins at a multiple of [`chunk::BYTES`]. So one that was cut off by the end of
 //! the machine spoils none behind it, and nothing has to be repaired before a file goes on.
@@ -6,11 +6,12 @@
 use std::collections::BTreeSet;
 use std::fs::{File, OpenOptions};
 use std::io;
+use std::marker::PhantomData;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
-use strowger_core::ids::RecordingId;
+use strowger_core::ids::{AttachmentId, RecordingId};
 use strowger_media::PASSAGE_BYTES;
 use strowger_platform::secrets::AudioKey;
 
@@ -20,28 +21,72 @@ use crate::chunk::{self, ChunkHeader};
 const FOLDER_BITS: u32 = 20;
 const STEP: u64 = chunk::BYTES as u64;
 
-/// The recordings of a node.
-#[derive(Debug)]
-pub struct Store {
-    folder: PathBuf,
-    /// Passages are written one at a time: those of other nodes and our own may be for one file.
-    writing: Mutex<()>,
+/// The id of a row that owns a file.
+pub trait FileId: Copy + std::fmt::Display {
+    /// The subdirectory of the data directory.
+    const DIRECTORY: &'static str;
+
+    /// The log entry that minted it.
+    fn log_index(self) -> u64;
 }
 
-impl Store {
-    /// The recordings in `data/recordings`. The folder is made when first needed.
+impl FileId for RecordingId {
+    const DIRECTORY: &'static str = "recordings";
+
+    fn log_index(self) -> u64 {
+        self.index()
+    }
+}
+
+impl FileId for AttachmentId {
+    const DIRECTORY: &'static str = "attachments";
+
+    fn log_index(self) -> u64 {
+        self.index()
+    }
+}
+
+/// A node's files of one kind.
+#[derive(Debug)]
+pub struct FileStore<I> {
+    pub(crate) folder: PathBuf,
+    /// Passages are written one at a time: those of other nodes and our own may be for one file.
+    writing: Mutex<()>,
+    id: PhantomData<I>,
+}
+
+/// The recordings of a node.
+pub type Store = FileStore<RecordingId>;
+
+impl<I: FileId> FileStore<I> {
+    /// The files in a data directory. Their folder is created when first needed.
     pub fn new(data: &Path) -> Self {
         Self {
-            folder: data.join("recordings"),
+            folder: data.join(I::DIRECTORY),
             writing: Mutex::new(()),
+            id: PhantomData,
         }
     }
 
-    fn path(&self, id: RecordingId) -> PathBuf {
-        let folder = format!("{:08x}", id.index() >> FOLDER_BITS);
+    pub(crate) fn path(&self, id: I) -> PathBuf {
+        let folder = format!("{:08x}", id.log_index() >> FOLDER_BITS);
         self.folder.join(folder).join(id.to_string())
     }
 
+    /// The size of a file; `None` if there is none.
+    pub fn file_size(&self, id: I) -> Option<u64> {
+        let file = std::fs::metadata(self.path(id)).ok()?;
+        Some(file.len())
+    }
+
+    /// The folders that hold the files.
+    pub fn dirs(&self) -> Vec<PathBuf> {
+        let folders = std::fs::read_dir(&self.folder).into_iter().flatten();
+        folders.flatten().map(|folder| folder.path()).collect()
+    }
+}
+
+impl Store {
     /// Adds a passage to a recording. Blocks while it writes.
     ///
     /// # Errors
@@ -101,12 +146,6 @@ impl Store {
         Ok(())
     }
 
-    /// Bytes of the file of a recording; `None` if there is none.
-    pub fn file_size(&self, id: RecordingId) -> Option<u64> {
-        let file = std::fs::metadata(self.path(id)).ok()?;
-        Some(file.len())
-    }
-
     /// The numbers of the passages whose sound is damaged. Reads the whole file.
     pub fn damaged_chunks(&self, id: RecordingId) -> BTreeSet<u64> {
         let is_whole = |number: u64| {
@@ -141,12 +180,6 @@ impl Store {
         let mut passage = vec![0; bytes];
         file.read_exact_at(&mut passage, from).ok()?;
         Some(passage)
-    }
-
-    /// The folders in which recordings are.
-    pub fn dirs(&self) -> Vec<PathBuf> {
-        let folders = std::fs::read_dir(&self.folder).into_iter().flatten();
-        folders.flatten().map(|folder| folder.path()).collect()
     }
 
     /// The recordings of which something is in one of these folders.

@@ -128,9 +128,12 @@ impl ApiError {
             code::NO_QUORUM
             | code::UNAVAILABLE
             | code::BLOB_MAJORITY
+            | code::ATTACHMENT_NOT_STORED
+            | code::ATTACHMENTS_PENDING
             | code::BUSY
             | code::DISK_FULL
             | code::ARCHIVE => StatusCode::SERVICE_UNAVAILABLE,
+            code::ATTACHMENT_LOST => StatusCode::GONE,
             code::MESSAGE_LIMIT => StatusCode::PAYLOAD_TOO_LARGE,
             code::SITE_ADDRESS => StatusCode::UNPROCESSABLE_ENTITY,
             code::SHORT_HISTORY | code::NAME_HAS_DATA => StatusCode::CONFLICT,

@@ -50,6 +50,7 @@ use strowger_platform::continuous_backup::Progress;
 use strowger_platform::http_client::Credential;
 use strowger_platform::object_store::Archive;
 use strowger_platform::secrets::Vault;
+use strowger_recording::attachments::Attachments;
 use strowger_recording::catalog::Catalog;
 use strowger_sip::ladder::TracedMessage;
 use strowger_speech::tts::TtsEngine;
@@ -194,6 +195,8 @@ pub struct NodeContext {
     pub vault: Arc<Vault>,
     /// Sound files.
     pub blobs: Arc<Blobs>,
+    /// The content of attachments.
+    pub attachments: Attachments,
     /// The rest of the node.
     pub gauges: Arc<dyn NodeFacade>,
     /// The conditions of this node.
@@ -333,6 +336,7 @@ impl NodeContext {
                     .map(|host| host.context.windows.clone())
                     .unwrap_or_default(),
             ),
+            attachments: Attachments::new(&cluster, blobs.store().data_dir()),
             commands: CommandClient::new(Arc::new(cluster.clone())).gated_by(state.clone()),
             cluster,
             state,

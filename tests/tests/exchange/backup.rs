@@ -273,7 +273,7 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     assert_eq!(first.end(), Some(0));
 }
 
-fn invite(api: &strowger_tests::api::Api) -> (String, Value) {
+pub(crate) fn invite(api: &strowger_tests::api::Api) -> (String, Value) {
     let wish = serde_json::json!({ "ttl_s": 600 });
     eventually(SOON, "an invitation", || {
         let answer = api.post("/v1/nodes/invite", &wish).ok()?;

@@ -23,13 +23,13 @@ const SOON: Duration = Duration::from_secs(60);
 const RECORDED: &str = "[[number]]\nnumber = \"4001\"\ntarget = \"extension:1002\"\nrecord = \"always\"\npublic = true\n";
 
 /// What survives the cluster: the archive, the key and the `[backup]` settings.
-struct Offsite {
+pub(crate) struct Offsite {
     folder: TempDir,
     environment: Vec<(String, String)>,
 }
 
 impl Offsite {
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let archive = folder.path().join("archive");
         std::fs::create_dir(&archive).expect("writable");
@@ -42,11 +42,11 @@ impl Offsite {
         }
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
-    fn variables(&self) -> Vec<(&str, &str)> {
+    pub(crate) fn variables(&self) -> Vec<(&str, &str)> {
         self.environment
             .iter()
             .map(|(name, value)| (name.as_str(), value.as_str()))
@@ -54,7 +54,7 @@ impl Offsite {
     }
 
     /// Takes the plain backup `first`.
-    fn save_key(&self, cluster: &Cluster) {
+    pub(crate) fn save_key(&self, cluster: &Cluster) {
         succeeds(verb(
             "backup",
             &cluster.node_file(1),
@@ -68,7 +68,7 @@ impl Offsite {
     }
 
     /// Restores into the directory `node`.
-    fn restore(&self, node: &str, flags: &[&str]) -> (i32, String, String) {
+    pub(crate) fn restore(&self, node: &str, flags: &[&str]) -> (i32, String, String) {
         let mut command = programs::strowgerd();
         command.envs(self.variables()).arg("restore").args(flags);
         programs::run(
@@ -86,7 +86,7 @@ impl Offsite {
 }
 
 #[track_caller]
-fn succeeds((code, out, err): (i32, String, String)) -> String {
+pub(crate) fn succeeds((code, out, err): (i32, String, String)) -> String {
     assert_eq!(code, 0, "{out}{err}");
     out + &err
 }
@@ -100,13 +100,13 @@ fn assert_names(output: &str, words: &[&str]) {
 }
 
 #[track_caller]
-fn fails((code, out, err): (i32, String, String), words: &[&str]) -> String {
+pub(crate) fn fails((code, out, err): (i32, String, String), words: &[&str]) -> String {
     assert_ne!(code, 0, "{out}{err}");
     assert_names(&err, words);
     err
 }
 
-fn files(directory: &Path) -> Vec<PathBuf> {
+pub(crate) fn files(directory: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     let mut files: Vec<PathBuf> = entries
         .map(|entry| entry.path())
@@ -121,7 +121,7 @@ fn time(value: &Value) -> Option<Timestamp> {
 }
 
 /// Waits until all changes so far are restorable, and returns a cluster time after them.
-fn archived(api: &Api) -> String {
+pub(crate) fn archived(api: &Api) -> String {
     let began = Instant::now();
     eventually(SOON, "the archive catches up", || {
         let waited = began.elapsed();

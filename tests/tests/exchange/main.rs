@@ -13,6 +13,7 @@ mod amd;
 mod ami;
 mod apart;
 mod archive;
+mod attachments;
 mod backup;
 mod bad_input;
 mod beside;

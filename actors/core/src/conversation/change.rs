@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 use super::message::check_sizes;
 use super::{Attachment, ConversationParty, MessageContent, MessageId, MessageSender};
 use crate::ids::{
-    AccountId, AgentId, AttachmentId, CampaignName, CaseId, CustomerId, InteractionId, QueueName,
+    AccountId, AgentId, AttachmentId, BlobId, CampaignName, CaseId, CustomerId, InteractionId,
+    QueueName,
 };
 use crate::limits;
 
@@ -200,7 +201,7 @@ pub enum ConversationChange {
         /// Why it was not delivered.
         error: Option<String>,
     },
-    /// Stores a piece of an attachment. Offset 0 mints its id.
+    /// Stores a piece of an attachment in rows. Offset 0 mints its id.
     Upload {
         /// The file.
         file: Attachment,
@@ -212,6 +213,19 @@ pub enum ConversationChange {
         #[serde(with = "crate::encoding::bytes")]
         bytes: Vec<u8>,
     },
+    /// Mints the id under which nodes store a file of this size. The row protects it from garbage collection.
+    ReserveUpload(u64),
+    /// Makes a reserved attachment usable, once a majority of the voters has its file on disk.
+    CompleteUpload {
+        /// The attachment, with the reserved id and size.
+        file: Attachment,
+        /// Its conversation, if already known.
+        conversation: Option<InteractionId>,
+        /// BLAKE3 of the content.
+        hash: BlobId,
+    },
+    /// Deletes a reservation. A completed upload stays.
+    AbortUpload(AttachmentId),
 }
 
 impl ConversationChange {
@@ -260,7 +274,12 @@ impl ConversationChange {
             | Self::Sms(super::sms::SmsChange::Accepted(_, _, parts)) => {
                 check_keys(parts.len(), parts.iter())
             }
-            Self::Upload { file, .. } => check_sizes(&[
+            Self::ReserveUpload(bytes) => check_sizes(&[(
+                "bytes of attachment",
+                usize::try_from(*bytes).unwrap_or(usize::MAX),
+                limits::ATTACHMENT_BYTES,
+            )]),
+            Self::Upload { file, .. } | Self::CompleteUpload { file, .. } => check_sizes(&[
                 ("bytes of file name", file.name.len(), limits::LABEL_BYTES),
                 (
                     "bytes of media type",
@@ -273,7 +292,11 @@ impl ConversationChange {
                     limits::ATTACHMENT_BYTES,
                 ),
             ]),
-            Self::Act { .. } | Self::Claim { .. } | Self::Settle(..) | Self::Sms(_) => Ok(()),
+            Self::Act { .. }
+            | Self::Claim { .. }
+            | Self::Settle(..)
+            | Self::Sms(_)
+            | Self::AbortUpload(_) => Ok(()),
         }
     }
 }

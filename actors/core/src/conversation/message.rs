@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
-use crate::ids::{AttachmentId, InteractionId};
+use crate::ids::{AttachmentId, BlobId, InteractionId};
 use crate::limits;
 use crate::time::TimeMs;
 
@@ -64,6 +64,57 @@ pub struct AttachmentRow {
     pub uploader: Option<String>,
     /// The conversation that it is deleted with. Without one, it expires after a day.
     pub conversation: Option<InteractionId>,
+    /// The hash of its file. `None` if the upload is unfinished, or the content is in rows.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub hash: Option<BlobId>,
+}
+
+/// The content of an attachment that is stored outside the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AttachmentFile {
+    /// The attachment.
+    pub id: AttachmentId,
+    /// Its size.
+    pub bytes: u64,
+    /// BLAKE3 of the content.
+    pub hash: BlobId,
+}
+
+impl AttachmentRow {
+    /// The file with its content, if it has one.
+    pub fn content_file(&self) -> Option<AttachmentFile> {
+        self.hash.map(|hash| self.file.content_file(hash))
+    }
+
+    /// True between the reservation of its id and the commit of its file.
+    pub fn is_reserved(&self) -> bool {
+        self.stored == 0 && self.file.bytes > 0
+    }
+}
+
+impl Attachment {
+    /// Its file, given the hash of the content.
+    pub fn content_file(&self, hash: BlobId) -> AttachmentFile {
+        AttachmentFile {
+            id: self.id,
+            bytes: self.bytes,
+            hash,
+        }
+    }
+}
+
+impl AttachmentFile {
+    /// The file of a stored [`AttachmentRow`]. Undecodable rows are left to the scrub.
+    pub fn from_row(value: &[u8]) -> Option<Self> {
+        crate::encoding::decode::<AttachmentRow>(value)
+            .ok()?
+            .content_file()
+    }
+
+    /// True if this is its content.
+    pub fn matches(&self, content: &[u8]) -> bool {
+        *blake3::hash(content).as_bytes() == self.hash.0
+    }
 }
 
 /// The body of a message or draft.

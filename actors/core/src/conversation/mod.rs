@@ -1,7 +1,7 @@
 //! Conversations: interactions by web chat, e-mail, SMS, messenger or fax.
 //!
-//! Only the rows of open conversations are held in memory. Closed ones, all messages and all attachments are history
-//! rows, so replication, backup and the disk wipe after an erasure cover them like any other row.
+//! Only the rows of open conversations are held in memory. Closed ones, messages and the metadata of attachments are
+//! history rows. From level 3, the content of an attachment is a file outside the log.
 
 mod change;
 pub(crate) mod index;
@@ -19,7 +19,8 @@ pub use self::change::{
 };
 pub use self::medium::Medium;
 pub use self::message::{
-    Attachment, AttachmentRow, Message, MessageContent, MessageId, MessageSender, MessageStatus,
+    Attachment, AttachmentFile, AttachmentRow, Message, MessageContent, MessageId, MessageSender,
+    MessageStatus,
 };
 pub use self::row::{
     AccountRow, CloseReason, ConversationParty, ConversationPhase, ConversationRow, Inbox,

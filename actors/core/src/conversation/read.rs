@@ -181,8 +181,8 @@ pub fn attachment(rows: &(impl RowsRead + ?Sized), id: AttachmentId) -> Option<A
     decode_row(&rows.get(Table::Attachment, &id.0.to_be_bytes())?)
 }
 
-/// An attachment's content; `None` unless it is complete.
-pub fn attachment_bytes(rows: &(impl RowsRead + ?Sized), id: AttachmentId) -> Option<Vec<u8>> {
+/// The content of an attachment that is stored in rows; `None` unless it is complete.
+pub fn inline_attachment(rows: &(impl RowsRead + ?Sized), id: AttachmentId) -> Option<Vec<u8>> {
     let size = attachment(rows, id)?.file.bytes;
     let mut bytes = Vec::with_capacity(usize::try_from(size).ok()?);
     for offset in (0..size).step_by(limits::CHUNK_BYTES) {

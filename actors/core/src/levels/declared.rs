@@ -8,6 +8,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("AccountRow.is_rewound", 3),
     ("Attempt.result", 3),
     ("AskSpec.accept", 3),
+    ("AttachmentRow.hash", 3),
     ("Binding.token", 3),
     ("BotReport.error", 3),
     ("CallArrived.received_at", 3),
@@ -203,6 +204,7 @@ variants! {
     }
     crate::conversation::ConversationChange as ConversationChange {
         2: Receive Start Act Sms Cursor Claim Settle Receipt Upload;
+        3: ReserveUpload CompleteUpload AbortUpload;
     }
     crate::conversation::Medium as Medium { 2: Chat Sms Connector Email Fax; }
     crate::conversation::ConversationPhase as ConversationPhase { 2: Deferred Waiting Active Closed; }

@@ -14,7 +14,7 @@ pub const ATTACHMENTS: usize = 50;
 pub const ATTACHMENT_BYTES: usize = 32 << 20;
 /// The attachments of a conversation, which one entry must be able to delete.
 pub const CONVERSATION_BYTES: u64 = 256 << 20;
-/// Attachment data per command, so that a call's commit never waits behind a large one.
+/// Attachment data per command at level 2, so that a call's commit never waits behind a large one.
 pub const UPLOAD_BYTES: usize = 128 << 10;
 /// Attachment data per row, which bounds the memory of a page in a table scan.
 pub const CHUNK_BYTES: usize = 16 << 10;

@@ -100,7 +100,7 @@ pub const ATTACHMENT: Declaration<AttachmentRow> = Declaration {
 pub const ATTACHMENT_CHUNK: Declaration<()> = Declaration {
     table: Table::AttachmentChunk,
     level: 2,
-    contents: "Content of attachments",
+    contents: "Content of attachments from before feature level 3",
     key: Key::Raw(|_, _| Some(())),
     client: Client::Inherited,
     subject: Subject::Derived,

@@ -4,6 +4,7 @@ mod fax;
 mod messages;
 mod ownership;
 mod routing;
+mod uploads;
 
 use proptest::prelude::*;
 use strowger_core::conversation::{

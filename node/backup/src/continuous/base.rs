@@ -6,14 +6,16 @@ use std::sync::Arc;
 
 use strowger_cluster::Build;
 use strowger_core::cluster::meta::{META_KEY, MetaRow};
+use strowger_core::conversation::AttachmentRow;
 use strowger_core::encoding::encode;
-use strowger_core::ids::{NodeId, RecordingId};
+use strowger_core::ids::{AttachmentId, NodeId, RecordingId};
 use strowger_core::ports::Table;
 use strowger_core::recording::RecordingRow;
 use strowger_core::state::{State, decode_row};
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 
+use super::attachments;
 use super::catalog::Catalog;
 use super::head::{Base, Checkpoint, Head};
 use super::monitor::NEXT;
@@ -21,7 +23,7 @@ use super::repository::Repository;
 use crate::limits;
 
 /// The keys of this file's alarms.
-pub(super) const ALARMS: [&str; 3] = ["audit", "base backup", "cleanup"];
+pub(super) const ALARMS: [&str; 4] = ["audit", "base backup", "attachments", "cleanup"];
 
 /// A base backup is due daily, after a gap, and when the last one's log might not replay to the same hashes.
 pub(super) fn is_due(head: &Head, build: &Build, state: &State) -> bool {
@@ -42,7 +44,7 @@ pub(super) async fn maintain(
     head: Head,
     is_due: bool,
 ) -> Option<Base> {
-    let [audit_key, base_key, cleanup_key] = ALARMS;
+    let [audit_key, base_key, attachments_key, cleanup_key] = ALARMS;
     let report = |key: &str, failure: Option<String>| match failure {
         Some(why) => {
             let what = format!("continuous backup, {key}: {why}");
@@ -78,6 +80,11 @@ pub(super) async fn maintain(
             return Some(base);
         }
     }
+    let own = Arc::clone(&context);
+    let audited = timeline
+        .run(move |timeline| attachments::audit(&own, timeline))
+        .await;
+    report(attachments_key, audited.err().map(|why| why.to_string()));
     let recordings = context.recordings();
     let is_local = move |id| {
         recordings
@@ -91,7 +98,7 @@ pub(super) async fn maintain(
     None
 }
 
-async fn take(context: &NodeContext, timeline: &Repository, id: u64) -> io::Result<Base> {
+async fn take(context: &Arc<NodeContext>, timeline: &Repository, id: u64) -> io::Result<Base> {
     let mut copy = context
         .cluster
         .copy_rows()
@@ -103,7 +110,8 @@ async fn take(context: &NodeContext, timeline: &Repository, id: u64) -> io::Resu
         build: context.cluster.build().clone(),
         ..Base::default()
     };
-    let mut recordings = Vec::new();
+    // Minted ids are unique across kinds, so recordings and attachments share one list.
+    let (mut referenced, mut files) = (Vec::<u64>::new(), Vec::new());
     while let Some(rows) = copy.next().await.map_err(io::Error::other)? {
         if base.parts == 0 {
             // It is the first table.
@@ -118,20 +126,32 @@ async fn take(context: &NodeContext, timeline: &Repository, id: u64) -> io::Resu
         let local = rows
             .values(Table::Recording)
             .filter_map(decode_row::<RecordingRow>);
-        recordings.extend(
+        referenced.extend(
             local
                 .filter(|row| row.archived().is_none())
-                .map(|row| row.id),
+                .map(|row| row.id.0),
         );
+        for row in rows
+            .values(Table::Attachment)
+            .filter_map(decode_row::<AttachmentRow>)
+        {
+            // The log may yet complete a reservation.
+            referenced.push(row.file.id.0);
+            files.extend(row.content_file());
+        }
         base.parts += 1;
         let name = base.part(base.parts);
         timeline
             .run(move |timeline| timeline.put(&name, &rows.encoded()))
             .await?;
     }
-    let name = base.part(0);
+    drop(copy);
+    let (name, context) = (base.part(0), Arc::clone(context));
     timeline
-        .run(move |timeline| timeline.put(&name, &encode(&recordings)))
+        .run(move |timeline| {
+            attachments::archive_missing(&context, timeline, files)?;
+            timeline.put(&name, &encode(&referenced))
+        })
         .await?;
     Ok(base)
 }
@@ -152,10 +172,13 @@ pub(super) fn prune(
     let log = timeline.delete_if("log", |[_, last, _, _]: [u64; 4]| {
         last <= oldest.point.index
     });
-    let needed: BTreeSet<RecordingId> = timeline.read(&oldest.part(0))?;
+    let needed: BTreeSet<u64> = timeline.read(&oldest.part(0))?;
     let audio = timeline.delete_if("audio", |[id, ..]: [u64; 4]| {
         let id = RecordingId(id);
-        id.index() <= oldest.point.index && !needed.contains(&id) && !is_local(id)
+        id.index() <= oldest.point.index && !needed.contains(&id.0) && !is_local(id)
     });
-    bases.and(log).and(audio)
+    let attached = timeline.delete_if(attachments::DIRECTORY, |[id]: [u64; 1]| {
+        AttachmentId(id).index() <= oldest.point.index && !needed.contains(&id)
+    });
+    bases.and(log).and(audio).and(attached)
 }

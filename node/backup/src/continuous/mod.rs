@@ -3,6 +3,7 @@
 //! One node writes the archive, and the others watch its head and take over when it stalls. Only committed entries are
 //! archived, and object names derive from their content, so two writers at once waste work but do no harm.
 
+mod attachments;
 mod audio;
 mod base;
 mod catalog;

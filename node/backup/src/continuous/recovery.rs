@@ -9,6 +9,7 @@ use std::path::Path;
 use strowger_cluster::copy::RowsFile;
 use strowger_cluster::log_copy::LogEntry;
 use strowger_cluster::offline::{AsOf, Replay};
+use strowger_core::conversation::AttachmentFile;
 use strowger_core::ids::BlobId;
 use strowger_core::ports::Table;
 use strowger_core::recording::RecordingRow;
@@ -155,9 +156,9 @@ impl<'a> Recovery<'a> {
             .map_err(unreadable)
     }
 
-    /// Fetches the audio of a restored state into the data directory `data`, or only verifies it. Also returns a
+    /// Fetches the audio and attachments of a restored state into `data`, or only verifies them. Also returns a
     /// description of each file that the archive should have, and does not.
-    pub(crate) fn fetch_audio(
+    pub(crate) fn fetch_files(
         &self,
         rows: &Path,
         blobs: &BTreeSet<BlobId>,
@@ -186,8 +187,11 @@ impl<'a> Recovery<'a> {
             data.map(Store::new),
         );
         let settled = self.catalog.head.until.before(limits::RPO_MS);
-        let mut wanted = Vec::new();
+        let (mut wanted, mut attached) = (Vec::new(), Vec::new());
         RowsFile::read(rows, |table, _, value| {
+            if table == Table::Attachment {
+                attached.extend(AttachmentFile::from_row(value));
+            }
             let row = (table == Table::Recording)
                 .then(|| decode_row::<RecordingRow>(value))
                 .flatten();
@@ -198,6 +202,7 @@ impl<'a> Recovery<'a> {
             }
         })
         .map_err(failed)?;
+        losses.extend(super::attachments::restore(timeline, &attached, data)?);
         for (id, expected) in wanted {
             let mut samples = 0;
             let names = archived

@@ -4,9 +4,10 @@
 //! |---|---|
 //! | `head` | the [`Head`] of the current timeline |
 //! | `timelines/T` | a copy of the head of timeline T, from when its base backups last changed or it ended |
-//! | `T/base/INDEX-ID-PART` | part 0 lists the recordings of a base backup; the others are its rows |
+//! | `T/base/INDEX-ID-PART` | part 0 lists the recordings and attachments of a base backup; the others are its rows |
 //! | `T/log/FIRST-LAST-TIME-HASH` | log entries, and the state's time and hash after them, or zeros |
 //! | `T/audio/RECORDING-SAMPLES-PARTS-PART` | the audio of a voicemail message or recording |
+//! | `T/attachments/ID` | the content of an attachment |
 //! | `T/blobs/BLOB` | an audio file of the site |
 //!
 //! Each is sealed with the backup key and authenticated with its name, so a truncated, altered, renamed or foreign object

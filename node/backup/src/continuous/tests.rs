@@ -76,6 +76,9 @@ fn pruning_keeps_the_whole_window_whatever_the_clock_says() {
         [1, 2, 3, 25].map(|index| RecordingId::from_parts(index, 0));
     for id in [in_base, deleted, local, newer] {
         timeline
+            .put(&format!("attachments/{}", id.0), b"")
+            .expect("written");
+        timeline
             .put(
                 &Audio {
                     id,
@@ -98,6 +101,8 @@ fn pruning_keeps_the_whole_window_whatever_the_clock_says() {
     );
     let audio = Audio::list(&timeline).expect("listed");
     assert_eq!(Vec::from_iter(audio.into_keys()), [in_base, local, newer]);
+    let is_kept = |id: RecordingId| timeline.get(&format!("attachments/{}", id.0)).is_ok();
+    assert_eq!([in_base, deleted, newer].map(is_kept), [true, false, true]);
 }
 
 #[test]

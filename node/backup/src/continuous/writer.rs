@@ -21,7 +21,7 @@ use super::catalog::Segment;
 use super::head::{Base, Checkpoint, FORMAT, Head};
 use super::monitor::{self, Samples};
 use super::repository::{Repository, is_damage};
-use super::{audio, base};
+use super::{attachments, audio, base};
 use crate::limits;
 
 /// The pause between rounds while there is no recovery window.
@@ -258,9 +258,9 @@ impl Writer {
             }));
         }
         head.expire(retention_now, self.settings.retain_days * DAY_MS);
-        let cluster = self.context.cluster.clone();
+        let context = Arc::clone(&self.context);
         let publishing = self.archive.run(move |archive| {
-            ship(&cluster, &archive.timeline(head.timeline), &mut head, point)?;
+            ship(&context, &archive.timeline(head.timeline), &mut head, point)?;
             if head.bases != bases {
                 archive.save_timeline(&head)?;
             }
@@ -340,12 +340,12 @@ fn entry_id(cluster: &Cluster, index: u64) -> io::Result<Option<CopyPosition>> {
 
 /// Uploads the entries between the head and `point`, and moves the head there.
 fn ship(
-    cluster: &Cluster,
+    context: &NodeContext,
     timeline: &Repository,
     head: &mut Head,
     point: Checkpoint,
 ) -> io::Result<()> {
-    let mut first = head.point.index + 1;
+    let (cluster, mut first) = (&context.cluster, head.point.index + 1);
     while first <= point.index {
         let read = cluster
             .read_log(first, point.index, limits::PART_BYTES)
@@ -362,6 +362,7 @@ fn ship(
                 ..Checkpoint::default()
             },
         };
+        attachments::archive_logged(context, timeline, &entries)?;
         timeline.put(&Segment { first, end }.name(), &encode(&entries))?;
         first = reached.index + 1;
     }

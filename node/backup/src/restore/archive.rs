@@ -68,17 +68,17 @@ pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
         &manifest,
         recovery.later_state(manifest.taken.index)?,
     )?;
-    // The audio is staged, so that a failed download leaves the data directory ready for a retry.
+    // The files are staged, so that a failed download leaves the data directory ready for a retry.
     let (samples, losses) =
-        recovery.fetch_audio(&rows, &exported.blobs, data.map(|_| scratch.0.as_path()))?;
+        recovery.fetch_files(&rows, &exported.blobs, data.map(|_| scratch.0.as_path()))?;
     let bytes = rows.metadata().map_err(failed)?.len();
-    let damage = audio_damage(&losses);
+    let damage = file_damage(&losses);
     let Some(config) = &config else {
         damage.map_or(Ok(()), Err)?;
         print_check(&manifest, bytes, &later);
         return Ok(());
     };
-    for directory in ["blobs", "recordings"]
+    for directory in ["blobs", "recordings", "attachments"]
         .into_iter()
         .filter(|name| scratch.0.join(name).exists())
     {
@@ -136,9 +136,12 @@ fn open(
     Catalog::open(&archive.expect("the key was parsed"), timeline)
 }
 
-fn audio_damage(losses: &[String]) -> Option<OperatorError> {
+fn file_damage(losses: &[String]) -> Option<OperatorError> {
     let named = losses.chunks(LOSSES_NAMED).next()?.join(", ");
-    let what = format!("the archived audio has {} faults: {named}", losses.len());
+    let what = format!(
+        "the archived audio and attachments have {} faults: {named}",
+        losses.len()
+    );
     let next = "all records are intact; reapply the site file if one of its audio files (blobs) is affected";
     Some(OperatorError::new(code::BACKUP_ARCHIVE_DAMAGED, what, next))
 }

@@ -49,6 +49,11 @@ impl BlobStore {
         Self { folder }
     }
 
+    /// The data directory that holds this store.
+    pub fn data_dir(&self) -> &Path {
+        self.folder.parent().unwrap_or(&self.folder)
+    }
+
     /// Bytes that may still be written to the disk of the data folder.
     pub fn free_bytes(&self) -> Option<u64> {
         self.disk_space().map(|room| room.free)

@@ -21,8 +21,8 @@ use super::availability::UNDECODABLE_NEXT;
 use crate::NodeContext;
 
 /// Lets the node catch up and take its addresses first.
-const START_DELAY: Duration = Duration::from_secs(15);
-const INTERVAL: Duration = Duration::from_secs(24 * 3_600);
+pub(crate) const START_DELAY: Duration = Duration::from_secs(15);
+pub(crate) const INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 /// How often a fault is rechecked: the node with the intact copy may be back.
 const RETRY: Duration = Duration::from_secs(60);
 /// Recordings between two checkpoints.

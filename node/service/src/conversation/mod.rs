@@ -2,19 +2,21 @@
 //!
 //! [`code::MESSAGE_LIMIT`] is permanent. After any other error, a channel must not acknowledge the message.
 
+pub mod attachment_sync;
 pub mod chat_limits;
 mod push;
 
 use std::time::Duration;
 
+use axum::body::Bytes;
 use strowger_core::conversation::{
     AccountRow, Attachment, ConversationAction, ConversationChange as Change, ConversationReply,
     ConversationRow, InboundMessage, Message, MessageId, OutboundMessage, SendResult, read,
 };
 use strowger_core::ids::{AccountId, AgentId, AttachmentId, InteractionId};
-use strowger_core::limits::UPLOAD_BYTES;
 use strowger_core::state::command::{Command, Reply};
 use strowger_platform::fault::code;
+use strowger_recording::attachments::Upload;
 use tokio::time::timeout;
 
 use crate::commit::{commit, unexpected_reply};
@@ -55,37 +57,33 @@ pub async fn act(
     propose(context, Change::Act { id, agent, action }).await
 }
 
-/// Stores a file, for use in one conversation. Each piece is a commit, so calls get their turn in between.
+/// Stores a file, for use in one conversation.
 pub async fn upload(
     context: &NodeContext,
     conversation: Option<InteractionId>,
     name: &str,
     media_type: &str,
-    bytes: &[u8],
+    content: Bytes,
 ) -> Result<Attachment, ApiError> {
     require_room(context)?;
-    let mut file = Attachment {
-        id: AttachmentId::default(),
+    let upload = Upload {
+        conversation,
         name: name.to_owned(),
         media_type: media_type.to_owned(),
-        bytes: bytes.len() as u64,
+        content,
     };
-    for offset in (0..bytes.len().max(1)).step_by(UPLOAD_BYTES) {
-        let piece = bytes[offset..bytes.len().min(offset + UPLOAD_BYTES)].to_vec();
-        let change = Change::Upload {
-            file: file.clone(),
-            conversation,
-            offset: offset as u64,
-            bytes: piece,
-        };
-        file.id = propose(context, change).await?.attachment;
-    }
-    Ok(file)
+    let commit = move |change: Change| async move {
+        let reply = propose(context, change).await;
+        reply.map(|reply| reply.attachment).map_err(|error| error.0)
+    };
+    Ok(Box::pin(context.attachments.upload(&context.state, upload, commit)).await?)
 }
 
 /// The content of an attachment.
 pub async fn download(context: &NodeContext, id: AttachmentId) -> Result<Vec<u8>, ApiError> {
-    read_blocking(context, move |rows| read::attachment_bytes(rows, id))
+    context
+        .attachments
+        .read(id)
         .await?
         .ok_or_else(|| ApiError::not_found(format!("attachment {id}")))
 }

@@ -113,7 +113,7 @@ impl Reader {
         id: Option<InteractionId>,
         name: &str,
         media_type: &str,
-        bytes: &[u8],
+        bytes: axum::body::Bytes,
     ) -> Result<Attachment, ApiError> {
         conversation::upload(&self.context, id, name, media_type, bytes).await
     }

@@ -11,11 +11,11 @@ use strowger_core::conversation::{
 };
 use strowger_core::fax::{FaxAttempt, FaxChange, header, subject};
 use strowger_core::ids::{AccountId, CallId, TenantId};
-use strowger_core::limits::UPLOAD_BYTES;
 use strowger_core::state::command::{Command, Reply};
 use strowger_fax::link::Message;
 use strowger_fax::{Modem, Program, Report, Settings};
-use strowger_platform::fault::code;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_recording::attachments::{Attachments, Upload};
 use tracing::{info, warn};
 
 use crate::Shared;
@@ -127,25 +127,14 @@ impl FaxTransfer {
         shared: &Shared,
         attach: impl FnOnce(&Arc<UnixDatagram>) -> bool,
     ) -> Result<(Modem, Arc<UnixDatagram>, Report), String> {
-        let rows = shared.cluster.rows();
-        let load = |attempt: FaxAttempt| {
-            let files = read::message(&*rows, attempt.message)?.content.attachments;
-            read::attachment_bytes(
-                &*rows,
-                files
-                    .iter()
-                    .find(|file| file.media_type == "image/tiff")?
-                    .id,
-            )
-        };
         let tiff = self
             .attempt
-            .map(|attempt| load(attempt).ok_or("the document was deleted"))
+            .map(|attempt| load_tiff(shared, attempt))
             .transpose()?;
         let (mut modem, link) = Program::current()
             .spawn_modem(self.settings.clone(), tiff.as_deref())
             .map_err(|error| error.to_string())?;
-        drop((rows, tiff));
+        drop(tiff);
         let link = Arc::new(link);
         if !attach(&link) {
             let _ = Message::Hangup.send(&link);
@@ -156,7 +145,7 @@ impl FaxTransfer {
     }
 
     fn store(&self, shared: &Shared, modem: &Modem, report: &Report) -> Result<(), String> {
-        let file = self.upload(shared, &modem.pdf().map_err(|error| error.to_string())?)?;
+        let file = self.upload(shared, modem.pdf().map_err(|error| error.to_string())?)?;
         let mut content = MessageContent {
             attachments: vec![file],
             ..MessageContent::default()
@@ -188,31 +177,30 @@ impl FaxTransfer {
         Ok(())
     }
 
-    fn upload(&self, shared: &Shared, pdf: &[u8]) -> Result<Attachment, String> {
-        let mut file = Attachment {
+    fn upload(&self, shared: &Shared, pdf: Vec<u8>) -> Result<Attachment, String> {
+        let upload = Upload {
+            conversation: None,
             name: "fax.pdf".to_owned(),
             media_type: "application/pdf".to_owned(),
-            bytes: pdf.len() as u64,
-            ..Attachment::default()
+            content: pdf.into(),
         };
-        for (piece, offset) in pdf.chunks(UPLOAD_BYTES).zip((0..).step_by(UPLOAD_BYTES)) {
-            let change = Box::new(ConversationChange::Upload {
-                file: file.clone(),
-                conversation: None,
-                offset,
-                bytes: piece.to_vec(),
-            });
-            if let Reply::Conversation(reply) = propose(
-                shared,
-                &Command::Conversation {
-                    tenant: self.tenant.clone(),
-                    change,
-                },
-            )? {
-                file.id = reply.attachment;
-            }
-        }
-        Ok(file)
+        let commit = move |change: ConversationChange| async move {
+            let command = Command::Conversation {
+                tenant: self.tenant.clone(),
+                change: Box::new(change),
+            };
+            let why = match propose(shared, &command).await {
+                Ok(Reply::Conversation(reply)) => return Ok(reply.attachment),
+                Ok(other) => format!("unexpected reply {other:?}"),
+                Err(why) => why,
+            };
+            Err(OperatorError::new(code::FAX_LOST, why, "check quorum"))
+        };
+        let stored =
+            shared
+                .runtime
+                .block_on(attachments(shared).upload(&shared.state, upload, commit));
+        stored.map_err(|fault| fault.what)
     }
 
     fn details(&self, report: &Report) -> Vec<(String, String)> {
@@ -229,14 +217,33 @@ impl FaxTransfer {
     }
 
     fn commit(&self, shared: &Shared, change: FaxChange) -> Result<(), String> {
-        propose(shared, &Command::Fax(self.tenant.clone(), change)).map(drop)
+        let command = Command::Fax(self.tenant.clone(), change);
+        shared.runtime.block_on(propose(shared, &command)).map(drop)
     }
 }
 
-fn propose(shared: &Shared, command: &Command) -> Result<Reply, String> {
+fn load_tiff(shared: &Shared, attempt: FaxAttempt) -> Result<Vec<u8>, String> {
+    const DELETED: &str = "the document was deleted";
+    let message = read::message(&*shared.cluster.rows(), attempt.message).ok_or(DELETED)?;
+    let mut files = message.content.attachments.iter();
+    let tiff = files
+        .find(|file| file.media_type == "image/tiff")
+        .ok_or(DELETED)?;
+    let content = shared.runtime.block_on(attachments(shared).read(tiff.id));
+    content
+        .map_err(|fault| fault.what)?
+        .ok_or_else(|| DELETED.to_owned())
+}
+
+fn attachments(shared: &Shared) -> Attachments {
+    Attachments::new(&shared.cluster, shared.disk.dir())
+}
+
+async fn propose(shared: &Shared, command: &Command) -> Result<Reply, String> {
     match shared
-        .runtime
-        .block_on(shared.commands.propose_with_retry(command, COMMIT_TIMEOUT))
+        .commands
+        .propose_with_retry(command, COMMIT_TIMEOUT)
+        .await
     {
         Ok(Reply::Refused(refusal)) => Err(refusal.to_string()),
         other => other.map_err(|error| error.to_string()),

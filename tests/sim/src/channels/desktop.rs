@@ -1,11 +1,13 @@
 //! What agents and supervisors do with conversations. They see one node's rows, which may be stale.
 
 use strowger_core::conversation::{
-    Attachment, ConversationAction as Action, ConversationChange as Change, ConversationRow,
-    Medium, MessageContent, MessageSender, OutboundMessage, read,
+    Attachment, AttachmentRow, ConversationAction as Action, ConversationChange as Change,
+    ConversationRow, Medium, MessageContent, MessageSender, OutboundMessage, read,
 };
-use strowger_core::state::State;
+use strowger_core::ids::BlobId;
+use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::command::{self, Command};
+use strowger_core::state::{State, decode_row};
 
 use super::providers::party;
 use crate::customers::site;
@@ -30,13 +32,13 @@ pub(super) fn choose(world: &mut World, node: u64, state: &State) -> Option<Comm
             let open = state.conversations.values();
             let held: Vec<_> = open.filter(|row| row.assignee().is_some()).collect();
             let row = *world.chance.pick(&held)?;
-            handle(world, row)
+            handle(world, node, state, row)
         }
     };
     change.map(super::command)
 }
 
-fn handle(world: &mut World, row: &ConversationRow) -> Option<Change> {
+fn handle(world: &mut World, node: u64, state: &State, row: &ConversationRow) -> Option<Change> {
     let agent = row.assignee()?.clone();
     let text = world.providers.text(site::marked_in(&row.subject)?);
     let draw = if world.calm {
@@ -49,7 +51,9 @@ fn handle(world: &mut World, row: &ConversationRow) -> Option<Change> {
         _ if !row.is_active() => Action::Accept,
         0..5 => Action::ToQueue("all".into()),
         5..25 => Action::Draft(MessageContent::text(text)),
-        25..35 => return Some(upload(row, text)),
+        // Inline uploads go on at level 3, like one that was under way when it was raised.
+        25..34 if state.has_level(3) => return upload_file(world, node, row, &text),
+        25..35 => return Some(upload_inline(row, text)),
         // Some are closed unanswered: the DNC list may refuse every reply.
         _ if row.awaiting_reply_since().is_some() && world.chance.once_in(900) => Action::Send {
             sender: MessageSender::Agent(agent.to_string()),
@@ -68,7 +72,32 @@ fn handle(world: &mut World, row: &ConversationRow) -> Option<Change> {
     })
 }
 
-fn upload(row: &ConversationRow, text: String) -> Change {
+/// The next step of an upload. On stale rows, it completes or aborts one that has already ended.
+fn upload_file(world: &mut World, node: u64, row: &ConversationRow, text: &str) -> Option<Change> {
+    let stored = world
+        .nodes
+        .get(&node)?
+        .disk
+        .scan(Table::Attachment, &[], None, usize::MAX);
+    let reserved = stored
+        .iter()
+        .filter_map(|(_, row)| decode_row::<AttachmentRow>(row))
+        .find(AttachmentRow::is_reserved);
+    Some(match reserved {
+        None => Change::ReserveUpload(20 << 20),
+        Some(reserved) if world.chance.once_in(200) => Change::AbortUpload(reserved.file.id),
+        Some(reserved) => Change::CompleteUpload {
+            file: Attachment {
+                name: format!("{text}.pdf"),
+                ..reserved.file
+            },
+            conversation: Some(row.id),
+            hash: BlobId([7; 32]),
+        },
+    })
+}
+
+fn upload_inline(row: &ConversationRow, text: String) -> Change {
     Change::Upload {
         file: Attachment {
             name: format!("{text}.txt"),

@@ -90,7 +90,10 @@ fn released_programs_write_a_fixture() {
 
     let names = tables::declared();
     let counts = tables::count_rows(&fixture, "n1", names.iter().map(String::as_str));
-    tables::assert_filled(&counts, &[]);
+    tables::assert_filled(
+        &counts,
+        &[("attachment_chunk", "only level 2 stores content in rows")],
+    );
     write_archive(&fixture);
     for (name, text) in [
         ("responses.json", responses),

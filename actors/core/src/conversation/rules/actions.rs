@@ -83,6 +83,13 @@ impl State {
                 reply.attachment =
                     self.upload_attachment(rows, (file, conversation), offset, &bytes)?
             }
+            Change::ReserveUpload(bytes) => reply.attachment = self.reserve_upload(rows, bytes),
+            Change::CompleteUpload {
+                file,
+                conversation,
+                hash,
+            } => reply.attachment = self.complete_upload(rows, (file, conversation), hash)?,
+            Change::AbortUpload(id) => self.abort_upload(rows, id),
         }
         Ok(reply)
     }

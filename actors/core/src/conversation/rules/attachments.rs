@@ -1,13 +1,75 @@
-//! Attachments are uploaded in pieces before the message that names them, and belong to one conversation.
+//! Attachments are uploaded before the message that names them, and belong to one conversation.
 
 use crate::conversation::{Attachment, AttachmentRow, ConversationRow, MessageContent, keys, read};
-use crate::ids::{AttachmentId, InteractionId};
+use crate::ids::{AttachmentId, BlobId, InteractionId};
 use crate::limits;
 use crate::ports::{Rows, Table};
-use crate::state::State;
 use crate::state::command::Rejection;
+use crate::state::{State, Wake};
 
 impl State {
+    /// The row has no file name yet, because an erasure could not find it.
+    pub(crate) fn reserve_upload(&mut self, rows: &mut dyn Rows, bytes: u64) -> AttachmentId {
+        let id = AttachmentId(self.mint_id());
+        let reserved = AttachmentRow {
+            file: Attachment {
+                id,
+                bytes,
+                ..Attachment::default()
+            },
+            stored: 0,
+            at: self.meta.now,
+            uploader: self.batch.author.clone(),
+            conversation: None,
+            hash: None,
+        };
+        let mut writer = self.writer(rows);
+        writer.put(Table::Attachment, &id.0.to_be_bytes(), &reserved);
+        writer.put_bytes(
+            Table::ConversationIndex,
+            &keys::attachment_entry(None, id),
+            Vec::new(),
+        );
+        id
+    }
+
+    pub(crate) fn complete_upload(
+        &mut self,
+        rows: &mut dyn Rows,
+        (file, conversation): (Attachment, Option<InteractionId>),
+        hash: BlobId,
+    ) -> Result<AttachmentId, Rejection> {
+        let id = file.id;
+        let reserved = self
+            .upload_reservation(rows, id)
+            .filter(|row| row.file.bytes == file.bytes);
+        let mut stored = AttachmentRow {
+            stored: file.bytes,
+            file,
+            hash: Some(hash),
+            ..reserved.ok_or(Rejection::Stale)?
+        };
+        match conversation {
+            Some(conversation) => self.bind_upload(rows, conversation, &mut stored)?,
+            None => self
+                .writer(rows)
+                .put(Table::Attachment, &id.0.to_be_bytes(), &stored),
+        }
+        self.batch.wakes.push(Wake::Attachment(id));
+        Ok(id)
+    }
+
+    pub(crate) fn abort_upload(&mut self, rows: &mut dyn Rows, id: AttachmentId) {
+        if let Some(reserved) = self.upload_reservation(rows, id) {
+            self.delete_attachment(rows, &reserved);
+        }
+    }
+
+    fn upload_reservation(&self, rows: &dyn Rows, id: AttachmentId) -> Option<AttachmentRow> {
+        read::attachment(rows, id)
+            .filter(|row| row.is_reserved() && row.uploader == self.batch.author)
+    }
+
     pub(crate) fn upload_attachment(
         &mut self,
         rows: &mut dyn Rows,
@@ -23,6 +85,7 @@ impl State {
                 at: self.meta.now,
                 uploader: self.batch.author.clone(),
                 conversation: None,
+                hash: None,
             }
         } else {
             read::attachment(rows, file.id)
@@ -37,12 +100,7 @@ impl State {
         }
         stored.stored += expected;
         if let Some(conversation) = conversation.filter(|_| offset == 0) {
-            let row = self.load_conversation(rows, conversation);
-            let mut row =
-                row.ok_or_else(|| Rejection::NotFound(format!("interaction {conversation}")))?;
-            check_total(&row, stored.file.bytes)?;
-            self.bind_attachment(rows, &mut row, &mut stored);
-            self.save_conversation(rows, row);
+            self.bind_upload(rows, conversation, &mut stored)?;
         }
         let mut writer = self.writer(rows);
         writer.put(Table::Attachment, &id.0.to_be_bytes(), &stored);
@@ -92,6 +150,21 @@ impl State {
         Ok(())
     }
 
+    fn bind_upload(
+        &mut self,
+        rows: &mut dyn Rows,
+        conversation: InteractionId,
+        stored: &mut AttachmentRow,
+    ) -> Result<(), Rejection> {
+        let row = self.load_conversation(rows, conversation);
+        let mut row =
+            row.ok_or_else(|| Rejection::NotFound(format!("interaction {conversation}")))?;
+        check_total(&row, stored.file.bytes)?;
+        self.bind_attachment(rows, &mut row, stored);
+        self.save_conversation(rows, row);
+        Ok(())
+    }
+
     fn bind_attachment(
         &mut self,
         rows: &mut dyn Rows,
@@ -131,6 +204,10 @@ impl State {
             Table::ConversationIndex,
             &keys::attachment_entry(stored.conversation, id),
         );
+        if stored.hash.is_some() || stored.is_reserved() {
+            writer.wakes.push(Wake::Attachment(id));
+            return;
+        }
         for offset in (0..stored.stored).step_by(limits::CHUNK_BYTES) {
             writer.delete(Table::AttachmentChunk, &keys::chunk(id, offset));
         }

@@ -50,6 +50,8 @@ pub enum Wake {
     Watched(TenantId, Extension),
     /// The row of this recording changed or went.
     Recording(RecordingId),
+    /// The file of this attachment was committed, or its row deleted.
+    Attachment(crate::ids::AttachmentId),
     /// A company's own system is to be asked which customer this call is with.
     Card(CallId),
     /// A conversation, inbox or outbox changed.

@@ -69,7 +69,7 @@ async fn store(
             ATTACHMENT_BYTES >> 20
         ))
     })?;
-    let stored = reader.upload(id, &file.name, &media_type, &bytes).await?;
+    let stored = reader.upload(id, &file.name, &media_type, bytes).await?;
     Ok(Json(view::conversation::attachment(&stored)))
 }
 

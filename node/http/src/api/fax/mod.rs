@@ -92,12 +92,12 @@ pub async fn send(
     ]);
     content.attachments.push(
         reader
-            .upload(None, "fax.pdf", "application/pdf", &document.pdf)
+            .upload(None, "fax.pdf", "application/pdf", document.pdf.into())
             .await?,
     );
     content.attachments.push(
         reader
-            .upload(None, "fax.tiff", "image/tiff", &document.tiff)
+            .upload(None, "fax.tiff", "image/tiff", document.tiff.into())
             .await?,
     );
     let fax = OutboundMessage {

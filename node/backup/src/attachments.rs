@@ -1,0 +1,42 @@
+//! The attachment files of a snapshot backup, packed into one file so that the manifest does not grow with their number.
+//!
+//! A record is the id and the length, as big-endian 64-bit integers, followed by the content.
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Read};
+use std::path::Path;
+
+use strowger_core::conversation::AttachmentFile;
+use strowger_core::ids::AttachmentId;
+use strowger_recording::attachments::AttachmentStore;
+
+use crate::Manifest;
+
+/// Its name. A backup without attachment files does not have it.
+pub(crate) const PACK: &str = "attachments";
+
+pub(crate) fn record_header(file: &AttachmentFile) -> Vec<u8> {
+    [file.id.0.to_be_bytes(), file.bytes.to_be_bytes()].concat()
+}
+
+/// Unpacks a verified backup's attachments into a data directory.
+pub(crate) fn restore(manifest: &Manifest, from: &Path, data: &Path) -> io::Result<()> {
+    if manifest.files.iter().all(|file| file.path != PACK) {
+        return Ok(());
+    }
+    let (mut pack, store) = (
+        BufReader::new(File::open(from.join(PACK))?),
+        AttachmentStore::new(data),
+    );
+    while !pack.fill_buf()?.is_empty() {
+        let mut header = [[0; 8]; 2];
+        pack.read_exact(header.as_flattened_mut())?;
+        let [id, length] = header.map(u64::from_be_bytes);
+        let mut content = Vec::new();
+        if pack.by_ref().take(length).read_to_end(&mut content)? as u64 != length {
+            return Err(io::Error::other(format!("the file `{PACK}` is truncated")));
+        }
+        store.put(AttachmentId(id), &content)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,98 @@
+//! Stores a new attachment, for every channel.
+
+use axum::body::Bytes;
+use strowger_core::conversation::{Attachment, ConversationChange as Change};
+use strowger_core::ids::{AttachmentId, BlobId, InteractionId};
+use strowger_core::limits::UPLOAD_BYTES;
+use strowger_core::state::SharedState;
+use strowger_platform::fault::OperatorError;
+
+use super::{Attachments, not_stored};
+
+/// An attachment that is not stored yet.
+pub struct Upload {
+    /// Its conversation, if already known.
+    pub conversation: Option<InteractionId>,
+    /// The file name.
+    pub name: String,
+    /// The media type.
+    pub media_type: String,
+    /// The content.
+    pub content: Bytes,
+}
+
+impl Attachments {
+    /// Returns once the attachment is durable and committed. `commit` proposes a change, and returns its reply's id.
+    ///
+    /// # Errors
+    /// Those of `commit`, or SW1175.
+    pub async fn upload<F>(
+        &self,
+        state: &SharedState,
+        upload: Upload,
+        commit: impl Fn(Change) -> F,
+    ) -> Result<Attachment, OperatorError>
+    where
+        F: Future<Output = Result<AttachmentId, OperatorError>>,
+    {
+        let Upload {
+            conversation,
+            name,
+            media_type,
+            content,
+        } = upload;
+        let mut file = Attachment {
+            id: AttachmentId::default(),
+            name,
+            media_type,
+            bytes: content.len() as u64,
+        };
+        // Nodes of level 2 read only rows, and an empty attachment needs no file.
+        let is_inline = content.is_empty() || !state.read().has_level(3);
+        if is_inline {
+            for offset in (0..content.len().max(1)).step_by(UPLOAD_BYTES) {
+                let bytes = content[offset..content.len().min(offset + UPLOAD_BYTES)].to_vec();
+                let piece = Change::Upload {
+                    file: file.clone(),
+                    conversation,
+                    offset: offset as u64,
+                    bytes,
+                };
+                file.id = commit(piece).await?;
+            }
+            return Ok(file);
+        }
+        file.id = commit(Change::ReserveUpload(file.bytes)).await?;
+        let completed = match self.store_on_majority(&file, content).await {
+            Ok(hash) => {
+                commit(Change::CompleteUpload {
+                    file: file.clone(),
+                    conversation,
+                    hash,
+                })
+                .await
+            }
+            Err(fault) => Err(fault),
+        };
+        if completed.is_err() {
+            // If this fails too, the reservation expires after a day.
+            let _ = commit(Change::AbortUpload(file.id)).await;
+        }
+        completed.map(|_| file)
+    }
+
+    async fn store_on_majority(
+        &self,
+        file: &Attachment,
+        content: Bytes,
+    ) -> Result<BlobId, OperatorError> {
+        let id = file.id;
+        let written = self.on_disk(move |own| {
+            own.write(id, &content)
+                .map(|()| BlobId(*blake3::hash(&content).as_bytes()))
+        });
+        let hash = written.await.map_err(not_stored)?;
+        self.replicate(file.content_file(hash)).await?;
+        Ok(hash)
+    }
+}
