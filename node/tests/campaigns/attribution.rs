@@ -95,6 +95,52 @@ async fn a_campaign_call_reaches_its_supervisors_and_client() {
     bench.context.stop.cancel();
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_outbound_report_is_scoped_and_agrees_with_the_statement() {
+    let priced = CLIENTS.replace("name = \"acme\"\n", "name = \"acme\"\nprice = [{per = \"dial\", amount = \"0.05\"}, {per = \"agent_hour\", amount = \"30\"}]\n");
+    let bench = exchange_with(&format!("conversion = [\"appointment\"]\n{priced}")).await;
+    let (call, legs) = connect(&bench).await;
+    let outcome =
+        json!({"id": "2", "type": "outcome", "call": call.to_string(), "outcome": "appointment"});
+    let (status, _, text) = bench.ask("POST", "/v1/commands", Some(&outcome)).await;
+    assert_eq!(status, 200, "{text}");
+    hang_up(&bench, call, legs).await;
+    for (mut scope, is_seen) in [
+        (json!({"name": "a", "queues": ["main"]}), true),
+        (json!({"name": "b", "queues": ["sales"]}), false),
+        (json!({"name": "c", "client": "acme"}), true),
+        (json!({"name": "d", "client": "zeta"}), false),
+    ] {
+        scope["role"] = json!("supervisor");
+        let token = bench.token(scope.clone()).await;
+        let (status, _, html) = bench
+            .ask_as(
+                Some(&token),
+                "GET",
+                "/v1/reports/html?period=2d&language=en",
+                None,
+            )
+            .await;
+        assert_eq!(status, 200, "{html}");
+        for part in [
+            "<dt>Dials</dt><dd>1<",
+            "<dt>Conversions</dt><dd>1<",
+            "Contact rate by hour",
+            "heat-pump-check",
+        ] {
+            assert_eq!(html.contains(part), is_seen, "{scope} {part}: {html}");
+        }
+        assert_eq!(html.contains("<dt>Answered</dt>"), !is_seen, "{scope}");
+    }
+    let statement = bench.get("/v1/clients/acme/statements/now").await;
+    assert_eq!(text_at(&statement, "/prices/0/sum"), "0.05", "{statement}");
+    assert!(
+        text_at(&statement, "/prices/1/hours").starts_with("0.0"),
+        "{statement}"
+    );
+    bench.context.stop.cancel();
+}
+
 const COLLEAGUE: &str = r#"[[extension]]
 range = "1051"
 contact = "sip:1051@127.0.0.60:6060"

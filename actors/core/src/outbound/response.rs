@@ -196,15 +196,25 @@ impl ContentSpec {
             task.response.variant = self.variant_of(before).map(|variant| variant.name.clone());
         }
         if task.attempts != before.attempts || task.response.answers != before.response.answers {
-            task.response.meets_goal = self.conversion.iter().any(|goal| {
-                let outcomes = task
-                    .attempts
-                    .iter()
-                    .filter_map(|attempt| attempt.outcome.as_deref());
-                let mut rests = outcomes.filter_map(|outcome| outcome.strip_prefix(goal.as_str()));
-                rests.any(|rest| rest.is_empty() || rest.starts_with('/'))
-                    || is_in_cell(&task.response.answers, goal)
-            });
+            let outcomes = task
+                .attempts
+                .iter()
+                .filter_map(|attempt| attempt.outcome.as_deref());
+            task.response.meets_goal = self.meets_goal(outcomes, &task.response.answers);
         }
+    }
+
+    /// True if one of the outcomes or answers is a `conversion`.
+    pub fn meets_goal<'o>(
+        &self,
+        outcomes: impl Iterator<Item = &'o str> + Clone,
+        answers: &Variables,
+    ) -> bool {
+        self.conversion.iter().any(|goal| {
+            let mut rests = outcomes
+                .clone()
+                .filter_map(|outcome| outcome.strip_prefix(goal.as_str()));
+            rests.any(|rest| rest.is_empty() || rest.starts_with('/')) || is_in_cell(answers, goal)
+        })
     }
 }

@@ -15,6 +15,7 @@ use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order, facets
 use strowger_service::clients::billing::terms;
 use strowger_statistics::{StatsInterval, period_bounds};
 
+use super::dial_totals::DialTotals;
 use super::{Report, Span, days};
 use crate::limits;
 
@@ -23,6 +24,7 @@ pub(super) type Outcomes = BTreeMap<String, u64>;
 
 #[derive(Default)]
 pub(super) struct CdrTotals {
+    pub dials: DialTotals,
     pub outbound: StatsCounters,
     pub campaigns: BTreeMap<String, StatsCounters>,
     pub outcomes: Outcomes,
@@ -69,6 +71,7 @@ impl Report<'_> {
                     if !self.is_by_queue() || queue.is_some_and(|queue| self.queues.contains(queue))
                     {
                         totals.add_outbound(&row);
+                        self.add_dials(&mut totals.dials, &*rows, &row);
                     }
                     self.add_outcomes(&mut totals, &*rows, &row);
                 }

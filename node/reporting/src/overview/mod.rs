@@ -5,8 +5,10 @@
 
 mod adherence;
 mod breakdowns;
+mod campaigns;
 mod cdr_totals;
 mod channels;
+mod dial_totals;
 mod quality;
 mod tables;
 mod targets;
@@ -145,7 +147,11 @@ impl<'c> Report<'c> {
 
     fn document(&self) -> Result<Document, String> {
         let t = translator(self.request.language);
-        let mut sections = Vec::from(self.timeline()?);
+        let totals = self.cdr_totals();
+        let campaigns = totals
+            .as_ref()
+            .and_then(|totals| self.campaign_section(&totals.dials));
+        let mut sections = self.opening_sections(campaigns)?;
         sections.extend(self.target_section());
         sections.extend(self.queue_section()?);
         sections.extend(self.agent_section()?);
@@ -161,7 +167,7 @@ impl<'c> Report<'c> {
                 "本周期包含演示用的合成历史数据。",
             ));
         }
-        match self.cdr_totals() {
+        match totals {
             Some(totals) => sections.extend(self.breakdowns(&totals)),
             None => warnings.push(t(
                 "Too many calls to report outbound, outcomes and trunks. Choose a shorter period.",

@@ -38,7 +38,11 @@ pub(super) fn service_level(figures: &CallStats, goal: Option<u64>) -> Cell {
 }
 
 impl Report<'_> {
-    pub(super) fn timeline(&self) -> Result<[Section; 2], String> {
+    /// The inbound summary and charts, and the outbound view, which replaces them if there were no inbound calls.
+    pub(super) fn opening_sections(
+        &self,
+        mut campaigns: Option<Section>,
+    ) -> Result<Vec<Section>, String> {
         let t = translator(self.request.language);
         let mut total = self
             .queue_sum(StatsInterval::Whole)?
@@ -72,9 +76,18 @@ impl Report<'_> {
             .filter_map(|queue| self.goal(queue))
             .collect();
         let goal = goals.first().copied().filter(|_| goals.len() == 1);
+        let [volume, service, staff] = self.charts(&intervals, goal);
+        if let Some(mut outbound) =
+            campaigns.take_if(|_| total.offered + total.answered + total.abandoned == 0)
+        {
+            outbound
+                .charts
+                .extend((total.staffed_ms > 0).then_some(staff));
+            return Ok(vec![outbound]);
+        }
         let charts = Section {
             title: t("Volume, service level and staffing", "话务量、服务水平与人力").to_owned(),
-            charts: self.charts(&intervals, goal),
+            charts: vec![volume, service, staff],
             tables: vec![self.interval_table(&intervals, goal)],
             note: t(
                 "A call is offered in the interval it arrives, and answered or abandoned in the one its wait ends.",
@@ -82,7 +95,10 @@ impl Report<'_> {
             ).to_owned(),
             ..Section::default()
         };
-        Ok([self.summary(&total, goal), charts])
+        Ok([self.summary(&total, goal), charts]
+            .into_iter()
+            .chain(campaigns)
+            .collect())
     }
 
     fn queue_sum(&self, by: StatsInterval) -> Result<Vec<CallStats>, String> {
@@ -172,7 +188,7 @@ impl Report<'_> {
         }
     }
 
-    fn charts(&self, intervals: &[Interval], goal: Option<u64>) -> Vec<Chart> {
+    fn charts(&self, intervals: &[Interval], goal: Option<u64>) -> [Chart; 3] {
         let (t, labels) = (translator(self.request.language), self.labels());
         let past = || intervals.iter().take_while(|one| one.elapsed_ms > 0);
         let calls = |name, mark, colour, count: fn(&CallStats) -> u64| {
@@ -228,7 +244,7 @@ impl Report<'_> {
             ),
             agents(t("Not ready", "示忙"), Colour::Grey, |one| one.paused_ms),
         ];
-        vec![
+        [
             Chart::new(t("Call volume", "话务量"), &labels, volume),
             Chart::new(t("Service level", "服务水平"), &labels, service).percent(),
             Chart::new(
