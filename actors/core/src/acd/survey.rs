@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::ids::{AgentId, QueueName};
 
 /// Name of the answer that counts in the figures.
-pub(crate) const SCORE: &str = "score";
+pub const SCORE: &str = "score";
 /// The best score.
 const BEST: u8 = 5;
 /// The lowest score of a satisfied caller.

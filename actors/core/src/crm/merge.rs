@@ -57,6 +57,12 @@ fn merged_key(tenant: &TenantId, from: &CustomerId) -> Vec<u8> {
     key
 }
 
+/// The former id in a key of [`Table::Merged`]; `None` for the reverse index.
+pub fn merged_id_of(key: &[u8]) -> Option<CustomerId> {
+    let after_tenant = key.splitn(2, |byte| *byte == 0).nth(1)?;
+    keys::id_after(after_tenant.strip_prefix(b"f")?, 0)
+}
+
 /// Beginning of the rows that lead to those who were merged into a customer. Their ids end the keys.
 fn all_into(tenant: &TenantId, into: &CustomerId) -> Vec<u8> {
     let mut key = keys::customers(tenant);

@@ -97,7 +97,7 @@ convert! {
     String, ids::AccountId, ids::AgentId, ids::CampaignName, ids::ClientName, ids::CustomerId, ids::Extension,
     ids::KindName, ids::QueueName, ids::RecordId, ids::TeamName, ids::TenantId, ids::TrunkName
         => |name| name.as_str().to_value();
-    E164, ids::CallId, ids::CaseId, ids::InteractionId, ids::RecordingId, ids::ReviewId, ids::TaskId
+    E164, ids::CallId, ids::CaseId, ids::InteractionId, ids::ListId, ids::RecordingId, ids::ReviewId, ids::TaskId
         => |id| Value::Text(id.to_string());
     i64 => |number| Value::Integer(*number);
     i8, i16, i32, u8, u16, u32 => |number| Value::Integer((*number).into());

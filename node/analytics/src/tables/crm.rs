@@ -1,0 +1,162 @@
+//! Customers, records and cases.
+
+use std::iter::once;
+
+use strowger_core::crm::{Case, Customer, Record};
+use strowger_core::ids::CallId;
+
+use super::value::{json_array, json_object, seconds};
+use super::{Projector, Row};
+
+table! {
+    /// One row per customer. A merged customer has none.
+    CUSTOMERS "customers" from [Customer], Customer, [on ["customer_id"]];
+    fn customer_row(row: &Customer) {
+        /// The ID.
+        customer_id: Text as Customer = row.profile.id,
+        /// The name.
+        name: Text as Name = row.profile.name,
+        /// The main number, in E.164.
+        number: Text as Number = row.profile.numbers.first(),
+        /// An array of all numbers.
+        numbers: Json as Content = json_array(&row.profile.numbers),
+        /// The VIP tier, set by hand or by a segment.
+        tier: Text = row.tier(),
+        /// An array of tags.
+        tags: Json as Content = json_array(&row.profile.tags),
+        /// The agent who owns the account.
+        owner: Text = row.profile.owner,
+        /// The custom fields.
+        fields: Json as Content = row.profile.fields,
+        /// The computed values, such as `recency`, `frequency` and `money`.
+        computed_values: Json as Content = json_object(row.standing.values.iter().map(|(name, one)| (name, one.display()))),
+        /// All key fields are filled in and, where required, confirmed.
+        is_complete: Boolean = row.standing.is_complete(),
+        /// When the customer was added.
+        created_at: Time = row.created_at,
+        /// The last edit.
+        updated_at: Time = row.updated_at,
+        /// The end of the last contact.
+        last_contact_at: Time = row.last_contact_at,
+        /// The last agent.
+        last_agent: Text = row.last_agent,
+        /// The client.
+        client: Text = row.profile.client,
+    }
+}
+
+table! {
+    /// The segments that each customer is in now.
+    CUSTOMER_SEGMENTS "customer_segments" from [Customer], Customer, [on ["customer_id"]];
+    fn membership_row(row: &Customer, segment: &str) {
+        /// The customer.
+        customer_id: Text as Customer = row.profile.id,
+        /// The segment's name.
+        segment: Text = segment,
+        /// The client.
+        client: Text = row.profile.client,
+    }
+}
+
+table! {
+    /// CRM records of every type, such as products, purchases and sales leads.
+    RECORDS "records" from [Record], Customer, [on ["kind", "record_id"], sparse ["customer_id", "kind"]];
+    fn record_row(projector: &Projector, row: &Record) {
+        /// The record type.
+        kind: Text = row.content.kind,
+        /// The ID, unique within the type.
+        record_id: Text as Customer = row.content.id,
+        /// The customer.
+        customer_id: Text as Customer = row.content.customer,
+        /// The fields. A link holds the other record's ID.
+        fields: Json as Content = row.content.fields,
+        /// When it was added or imported.
+        created_at: Time = row.created_at,
+        /// The local day of `created_at`.
+        local_date: Date = projector.local(row.created_at).date(),
+        /// The last edit.
+        updated_at: Time = row.updated_at,
+        /// The client.
+        client: Text = row.content.client,
+    }
+}
+
+table! {
+    /// One row per case, open or closed.
+    CASES "cases" from [Case], Case, [on ["case_id"], on ["opened_at"], sparse ["closed_at"], sparse ["customer_id"]];
+    fn case_row(projector: &Projector, row: &Case) {
+        /// The ID.
+        case_id: Text = row.id,
+        /// The case type.
+        kind: Text = row.content.kind,
+        /// The subject.
+        subject: Text as Content = row.content.subject,
+        /// `open`, `waiting` or `closed`.
+        state: Text = row.content.state.as_str(),
+        /// The current step.
+        step: Text = row.content.step,
+        /// `agent:ID`, `team:NAME` or `queue:NAME`.
+        owner: Text = owner(row),
+        /// The queue of its first call.
+        queue: Text = row.queue,
+        /// The customer.
+        customer_id: Text as Customer = row.content.customer,
+        /// The callback number.
+        customer_number: Text as Number = row.content.number,
+        /// The custom fields.
+        fields: Json as Content = row.content.fields,
+        /// When it was first opened.
+        opened_at: Time = row.opened_at,
+        /// The local day of `opened_at`.
+        local_date: Date = projector.local(row.opened_at).date(),
+        /// Its deadline.
+        due_at: Time = row.content.due,
+        /// When it was closed.
+        closed_at: Time = row.closed_at,
+        /// The last edit.
+        updated_at: Time = row.updated_at,
+        /// The calendar time from `opened_at` to `closed_at`.
+        resolution_s: Real = row.closed_at.map(|at| seconds(at.since(row.opened_at))),
+        /// How often it was reopened.
+        reopened: Integer = row.reopened,
+        /// The client.
+        client: Text = row.content.client,
+        _id: Integer = row.id.0,
+    }
+}
+
+table! {
+    /// Links cases to the calls about them.
+    CASE_CALLS "case_calls" from [Case], Case, [on ["case_id"], on ["call_id"]];
+    fn case_call_row(row: &Case, call: CallId) {
+        /// The case.
+        case_id: Text = row.id,
+        /// The call, which may have expired.
+        call_id: Text = call,
+        /// The case's owner.
+        owner: Text = owner(row),
+        /// The case's queue.
+        queue: Text = row.queue,
+        /// The case's client.
+        client: Text = row.content.client,
+        _id: Integer = row.id.0,
+    }
+}
+
+pub(super) fn project_customer(row: &Customer) -> Vec<Row> {
+    let segments = row
+        .standing
+        .segments
+        .iter()
+        .map(|segment| membership_row(row, segment));
+    once(customer_row(row)).chain(segments).collect()
+}
+
+pub(super) fn project_case(projector: &Projector, row: &Case) -> Vec<Row> {
+    let calls = row.calls.iter().map(|call| case_call_row(row, *call));
+    once(case_row(projector, row)).chain(calls).collect()
+}
+
+fn owner(row: &Case) -> Option<String> {
+    row.content.owner.as_ref().map(ToString::to_string)
+}

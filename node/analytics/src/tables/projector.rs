@@ -1,0 +1,197 @@
+//! Which replicated rows project to what, and which depend on others.
+
+use std::fmt;
+
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
+use serde::de::DeserializeOwned;
+use strowger_core::crm::merge::merged_id_of;
+use strowger_core::encoding::decode;
+use strowger_core::ids::ReviewId;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::{Numbering, Site};
+use strowger_core::time::TimeMs;
+
+use super::{ALL, TableDecl, Value, agents, calls, conversations, crm, leads, reviews, site};
+
+/// Raise it when a projection gives other values for the same columns.
+const REVISION: u32 = 1;
+
+/// The replicated tables that yield rows or have dependents.
+pub const SOURCES: &[Table] = &[
+    Table::Site,
+    Table::Merged,
+    Table::Review,
+    Table::QualityScore,
+    Table::Customer,
+    Table::Record,
+    Table::Case,
+    Table::LeadList,
+    Table::Task,
+    Table::Conversation,
+    Table::ClosedConversation,
+    Table::Cdr,
+    Table::Interval,
+    Table::AgentSpan,
+];
+
+/// Projects rows under one site's settings.
+#[derive(Clone, Debug)]
+pub struct Projector {
+    zone: TimeZone,
+    pub(super) numbering: Numbering,
+}
+
+/// A row of a reporting table.
+#[derive(Clone, Debug)]
+pub struct Row {
+    /// Its table.
+    pub table: &'static TableDecl,
+    /// One value per column.
+    pub values: Vec<Value>,
+}
+
+/// Selects the reporting rows whose sources must be projected again.
+#[derive(Clone, Debug)]
+pub struct Dependency {
+    /// Their table.
+    pub table: &'static TableDecl,
+    /// A public text column.
+    pub column: &'static str,
+    /// Its value.
+    pub value: String,
+}
+
+/// A source row that does not decode.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UnreadableRow;
+
+impl Projector {
+    /// Takes the site's time zone and numbering plan.
+    pub fn new(site: &Site) -> Self {
+        Self {
+            zone: TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC),
+            numbering: site.numbering.clone(),
+        }
+    }
+
+    /// Differs whenever the same source rows would project differently.
+    pub fn fingerprint(&self) -> String {
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(
+            format!(
+                "{REVISION} {:?} {:?}",
+                self.zone.iana_name(),
+                self.numbering
+            )
+            .as_bytes(),
+        );
+        for table in ALL {
+            let columns: Vec<_> = table
+                .columns
+                .iter()
+                .map(|column| (column.name, column.kind))
+                .collect();
+            hasher.update(format!("{} {columns:?} {:?}", table.name, table.indexes).as_bytes());
+        }
+        hasher.finalize().to_string()
+    }
+
+    /// The reporting rows of one source row.
+    ///
+    /// # Errors
+    /// The value does not decode.
+    pub fn project(
+        &self,
+        rows: &dyn RowsRead,
+        table: Table,
+        key: &[u8],
+        value: &[u8],
+    ) -> Result<Vec<Row>, UnreadableRow> {
+        Ok(match table {
+            Table::Cdr => calls::project(self, rows, &read(value)?),
+            Table::Conversation | Table::ClosedConversation => {
+                conversations::project(self, rows, &read(value)?)
+            }
+            Table::QualityScore => vec![reviews::project(self, rows, &read(value)?)],
+            Table::AgentSpan => vec![agents::state_row(self, &read(value)?)],
+            Table::Interval => match agents::interval_of(key) {
+                Some((agent, at)) => vec![agents::interval_row(self, agent, at, &read(value)?)],
+                None => Vec::new(),
+            },
+            Table::LeadList => vec![leads::list_row(&read(value)?)],
+            Table::Task => leads::project(self, &read(value)?),
+            Table::Customer => crm::project_customer(&read(value)?),
+            Table::Record => vec![crm::record_row(self, &read(value)?)],
+            Table::Case => crm::project_case(self, &read(value)?),
+            Table::Site if site::is_current(rows, key) => site::project(&read(value)?),
+            _ => Vec::new(),
+        })
+    }
+
+    pub(super) fn local(&self, at: TimeMs) -> DateTime {
+        let stamp = i64::try_from(at.0)
+            .ok()
+            .and_then(|ms| Timestamp::from_millisecond(ms).ok());
+        self.zone.to_datetime(stamp.unwrap_or(Timestamp::MAX))
+    }
+}
+
+/// False for a key that never has rows or dependents.
+pub fn is_projected(table: Table, key: &[u8]) -> bool {
+    match table {
+        Table::Interval => agents::interval_of(key).is_some(),
+        Table::Merged => merged_id_of(key).is_some(),
+        _ => SOURCES.contains(&table),
+    }
+}
+
+/// The rows of other sources that change when this key is written or deleted.
+pub fn dependents(table: Table, key: &[u8]) -> Vec<Dependency> {
+    let (value, columns) = match table {
+        // A merge rewrites neither closed conversations nor CDRs that are on no timeline.
+        Table::Merged => (
+            merged_id_of(key).map(|id| id.to_string()),
+            vec![
+                (&calls::CALLS, "customer_id"),
+                (&calls::CALLS, "merged_from"),
+                (&conversations::CONVERSATIONS, "customer_id"),
+                (&conversations::CONVERSATIONS, "merged_from"),
+            ],
+        ),
+        // Reviews are stored newest first.
+        Table::Review => (
+            key.first_chunk()
+                .map(|id| ReviewId(!u64::from_be_bytes(*id)).to_string()),
+            vec![(&reviews::REVIEWS, "review_id")],
+        ),
+        Table::Site => (
+            site::tenant_of(key).map(str::to_owned),
+            vec![(&site::SITE, "tenant")],
+        ),
+        _ => return Vec::new(),
+    };
+    columns
+        .into_iter()
+        .filter_map(|(table, column)| {
+            Some(Dependency {
+                table,
+                column,
+                value: value.clone()?,
+            })
+        })
+        .collect()
+}
+
+fn read<T: DeserializeOwned>(value: &[u8]) -> Result<T, UnreadableRow> {
+    decode(value).map_err(|_| UnreadableRow)
+}
+
+impl fmt::Display for UnreadableRow {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("the stored row does not decode")
+    }
+}
+
+impl std::error::Error for UnreadableRow {}
