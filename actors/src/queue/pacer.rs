@@ -56,6 +56,7 @@ pub(super) async fn run(
     let pacers = campaigns.into_iter().map(|campaign| Pacer {
         campaign,
         last: None,
+        ready: 0,
     });
     let mut pacers: Vec<Pacer> = pacers.collect();
     loop {
@@ -84,6 +85,8 @@ struct Pacer {
     campaign: TenantKey<CampaignName>,
     /// The last plan, when it was proposed, and how often it was repeated.
     last: Option<(PacingPlan, Instant, u32)>,
+    /// The Ready agents at the last plan.
+    ready: usize,
 }
 
 impl Pacer {
@@ -141,6 +144,15 @@ impl Pacer {
             let now = context.effects.now();
             let plan = context.state.read().plan_pace(&self.campaign, now);
             let Some(plan) = plan else { return };
+            // The same plan may succeed now, if it waited for an agent to reserve.
+            let ready = context
+                .state
+                .read()
+                .ready_for_campaign(&self.campaign)
+                .len();
+            if std::mem::replace(&mut self.ready, ready) < ready {
+                self.last = None;
+            }
             let retries = match &self.last {
                 Some((last, at, retries)) if *last == plan => {
                     if at.elapsed() < RETRY.delay(*retries) {

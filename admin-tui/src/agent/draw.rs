@@ -521,7 +521,13 @@ fn key_rows(app: &App, columns: usize) -> Vec<Row> {
     let mut rows = Vec::new();
     if DeskStage::from_desk(desk) == DeskStage::WrapUp {
         let outcomes = child_outcomes(desk, &app.chosen);
-        let names = outcomes.iter().map(|one| one.name.as_str()).collect();
+        let names = outcomes
+            .iter()
+            .map(|one| match one.name.as_str() {
+                "answering machine" => Text::AnsweringMachine.say(language),
+                name => name,
+            })
+            .collect();
         rows = flow(numbered(names), columns);
     }
     let others = keys::available_keys(desk).filter(|key| !key.act.is_inline());

@@ -167,6 +167,7 @@ texts! {
     Moved "connected after failover; call unaffected" "现在应答 通话不受影响"
     TalkOver "call started or ended, typing ignored: Enter to continue" "有来电或通话已结束 继续输入无效 按回车继续"
     VainBusy "busy" "对方忙线"
+    AnsweringMachine "answering machine" "答录机"
     VainNoAnswer "no answer" "无人接听"
     VainDeclined "call declined" "对方拒接"
     VainNoPhone "phone unreachable" "对方话机离线"

@@ -501,9 +501,9 @@ shapes! {
         csv ["id" "campaign" "state" "customer" "number" "due_at" "agent" "case" "why" "note"
             "consent" "made_at" "made_by" "changed_at" "reached" "attempts"];
     /// A call that was made for it.
-    TASK_ATTEMPT: ["AT" "at", "NUMBER" "number", "AGENT" "agent", "RESULT" "disposition",
+    TASK_ATTEMPT: ["AT" "at", "NUMBER" "number", "AGENT" "agent", "RESULT" "result",
         "OUTCOME" "outcome", "CALL" "call", "RECORDING" "recording"],
-        csv ["at" "number" "agent" "disposition" "outcome" "call" "recording"];
+        csv ["at" "number" "agent" "disposition" "outcome" "call" "recording" "result"];
     /// Rows of a file of people to be called.
     TASKS_TAKEN: ["NEW" "made", "KNOWN" "known", "REJECTED" "rejects", "REACHED" "reached"],
         csv ["made" "known" "rejects" "reached"];

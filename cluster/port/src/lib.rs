@@ -244,6 +244,8 @@ tables! {
     Training = 152, "training";
     /// Daily call counts of predictive campaigns, by tenant, campaign and day.
     Compliance = 135, "compliance";
+    /// Recent campaign attempts, by week and hashed number or customer.
+    AttemptLog = 165, "attempt_log";
     /// Shifts, by day, tenant and agent.
     Shift = 158, "shift";
     /// The time that agents spent in each state, in log order.

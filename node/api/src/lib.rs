@@ -236,6 +236,9 @@ pub struct Cdr {
     /// `answered`, `abandoned`, `busy`, `no_answer`, `rejected`, `failed`, `overflowed`,
     /// `callback_taken`, `node_lost` or `self_service`.
     pub disposition: String,
+    /// For a campaign call: `answered`, `busy`, `no_answer`, `machine`, `invalid_number`, `cancelled`, `abandoned`, `rejected` or `failed`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dial_result: Option<String>,
     /// Final SIP status towards the caller.
     pub sip_status: Option<u16>,
     /// Why the last trunk tried did not connect the call, such as `trunk telco responded 403 Forbidden`.

@@ -192,6 +192,10 @@ pub struct TaskAttempt {
     pub agent: String,
     /// Call disposition, as in CDRs; `null` while in progress.
     pub disposition: Option<String>,
+    /// `answered`, `busy`, `no_answer`, `machine`, `invalid_number`, `cancelled`, `abandoned`, `rejected` or `failed`;
+    /// `null` while in progress.
+    #[serde(default)]
+    pub result: Option<String>,
     /// Outcome (disposition code) selected by the agent.
     pub outcome: Option<String>,
     /// Its recording, if retained. Not included in lists.
@@ -331,7 +335,7 @@ pub struct OptOutRequest {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct DeskTasks {
-    /// The agent's campaigns, in dialling order.
+    /// The agent's campaigns, in the order of the site file.
     pub campaigns: Vec<DeskCampaign>,
     /// Queued calls waiting for this agent, who gets no task until they are served.
     pub callers_first: u64,

@@ -3,7 +3,8 @@
 use jiff::tz::TimeZone;
 use strowger_core::crm::formula::Formula;
 use strowger_core::ids::{AgentId, CampaignName, TrunkName};
-use strowger_core::limits::TASK_TEXT_BYTES;
+use strowger_core::limits::{ATTEMPTS_PER_WEEK_MAX, TASK_TEXT_BYTES};
+use strowger_core::outbound::dial_result::DialResult;
 use strowger_core::site::{CampaignSpec, Retry, Site};
 use strowger_core::time::TimeMs;
 use strowger_platform::fault::OperatorError;
@@ -134,14 +135,14 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "attempts",
         "3",
         1..=20,
-        "maximum attempts when there is no answer",
+        "maximum attempts in a row that reach nobody, over all numbers of a lead",
         |campaign| &mut campaign.attempts,
     ).since(1),
     CampaignKey::seconds(
         "pause_s",
         "14400",
         60..=2_592_000,
-        "retry interval",
+        "retry interval for results that `redial` does not list. If unset, `busy` waits 15 minutes, and `machine` and `rejected` a day",
         |campaign| &mut campaign.pause_ms,
     ).since(1),
     CampaignKey::custom(
@@ -162,6 +163,36 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         let rules = campaign.retry.iter();
         words::list(rules.map(|(outcome, next)| format!("{outcome}={}", retry_words(*next))))
     }),
+    CampaignKey::custom(
+        "redial",
+        "{busy = \"again in 5 minutes\", machine = \"done\"}",
+        "action for each [dial result](../supervisors/dial-results.md) that reached nobody: `done`, \
+         or a delay as in `retry`",
+        |_, campaign, part| {
+            for (result, action) in part.named_texts("redial")? {
+                campaign.redial.extend([redial_rule(&result, &action)?]);
+            }
+            Ok(())
+        },
+    ).since(3)
+    .display_with(|campaign| {
+        let rules = campaign.redial.iter();
+        words::list(rules.map(|(result, next)| format!("{}={}", result.as_str(), retry_words(*next))))
+    }),
+    CampaignKey::number(
+        "attempts_per_week",
+        "7",
+        1..=ATTEMPTS_PER_WEEK_MAX,
+        "defers a person who has had so many attempts from any campaigns within seven days; the tenant's cap applies too",
+        |campaign| &mut campaign.attempts_per_week,
+    ).since(3),
+    CampaignKey::number(
+        "weight",
+        "2",
+        1..=100,
+        "share of the calls of agents who also work for other campaigns; 1 by default",
+        |campaign| &mut campaign.weight,
+    ).since(3),
     CampaignKey::number(
         "calls_per_day",
         "200",
@@ -316,6 +347,33 @@ fn retry(text: &Located<String>) -> Result<Retry, OperatorError> {
             invalid_value(text, "a valid outcome action", next)
         }),
     }
+}
+
+/// Reads one entry of `redial`. It has no `never`: a network's response is no opt-out.
+fn redial_rule(
+    result: &Located<String>,
+    action: &Located<String>,
+) -> Result<(DialResult, Retry), OperatorError> {
+    let is_unreached = |result: &DialResult| *result != DialResult::Answered;
+    let known = DialResult::from_name(&result.value)
+        .filter(is_unreached)
+        .ok_or_else(|| {
+            let names: Vec<&str> = DialResult::ALL
+                .into_iter()
+                .filter(is_unreached)
+                .map(DialResult::as_str)
+                .collect();
+            let next = format!("use {}; outcomes belong in `retry`", names.join(", "));
+            invalid_value(result, "a dial result that can be redialled", &next)
+        })?;
+    let rule = retry(action)
+        .ok()
+        .filter(|rule| *rule != Retry::Never)
+        .ok_or_else(|| {
+            let next = "use \"done\" or a delay of up to a year, such as \"again in 15 minutes\"";
+            invalid_value(action, "a valid redial action", next)
+        })?;
+    Ok((known, rule))
 }
 
 fn retry_words(retry: Retry) -> String {
@@ -498,6 +556,22 @@ steps = [{id = "start", say = "Hello"}]
     }
 
     #[test]
+    fn an_explicit_pause_replaces_the_default_delays() {
+        for (keys, minutes) in [
+            ("", 15),
+            ("pause_s = 14400", 240),
+            ("pause_s = 60\nredial = {busy = \"again in 5 minutes\"}", 5),
+        ] {
+            let spec = campaign(keys).expect("valid");
+            assert_eq!(
+                spec.redial_after(DialResult::Busy),
+                Retry::Again(minutes * 60_000)
+            );
+            assert_eq!(spec.redial_after(DialResult::InvalidNumber), Retry::Done);
+        }
+    }
+
+    #[test]
     fn mistakes_in_a_campaign_name_line_and_remedy() {
         for (keys, words) in [
             ("when = 'last_purchas < today'", "last_purchas"),
@@ -512,6 +586,8 @@ steps = [{id = "start", say = "Hello"}]
             ("pace = \"power\"", "predictive"),
             ("pace = \"predictive\"", "needs a queue"),
             ("repeat_days = 30", "when"),
+            ("redial = {answered = \"done\"}", "busy, no_answer, machine"),
+            ("redial = {busy = \"never\"}", "valid redial action"),
         ] {
             let fault = campaign(keys).expect_err(keys);
             assert!(

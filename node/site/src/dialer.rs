@@ -1,5 +1,6 @@
 //! The dialer keys of `[[campaign]]`: preview, predictive pacing, blending and local calling hours.
 
+use strowger_core::conversation::Medium;
 use strowger_core::site::{CampaignSpec, DialerSpec, DiallingMode, Site};
 use strowger_platform::fault::OperatorError;
 
@@ -29,7 +30,7 @@ pub(super) const DIALER: &[CampaignKey] = &[
         "ring_s",
         "25",
         15..=60,
-        "ring timeout of calls that are dialled without an agent",
+        "how long the callee's phone rings",
         |campaign| &mut campaign.dialer.ring_ms,
     ).since(2),
     CampaignKey::seconds(
@@ -92,6 +93,7 @@ impl SiteReader<'_> {
                 "use a higher value, or remove the key",
             );
         }
+        spec.has_default_delays = part.key_location("pause_s").is_none();
         if part.key_location("local_hours").is_none() {
             // 16 CFR 310.4(c) goes by the callee's local time, whatever the pacing.
             spec.dialer.local_hours =
@@ -119,6 +121,12 @@ pub(super) fn warnings(site: &Site) -> Vec<String> {
                 "campaign {name} has no `abandon_message`: abandoned calls do not say who called"
             ));
         }
+        // An e-mail address has no time zone.
+        if !dialer.local_hours && spec.content.medium() != Some(Medium::Email) {
+            lines.push(format!(
+                "campaign {name} ignores the callee's time zone: set `local_hours = true`"
+            ));
+        }
         for (key, is_unused) in [
             (
                 "abandon_message",
@@ -127,10 +135,6 @@ pub(super) fn warnings(site: &Site) -> Vec<String> {
             (
                 "abandon_max_percent",
                 !is_predictive && dialer.abandon_max_percent != default.abandon_max_percent,
-            ),
-            (
-                "ring_s",
-                rings_agent_first(spec) && dialer.ring_ms != default.ring_ms,
             ),
         ] {
             let pace = spec.pace.as_str();
@@ -183,6 +187,18 @@ mod tests {
         let site = read("site.toml", text, &BTreeMap::new())
             .expect("valid")
             .site;
+        assert_eq!(warnings(&site), Vec::<String>::new());
+        let unset = read(
+            "site.toml",
+            &text.replace("local_hours = true", ""),
+            &BTreeMap::new(),
+        )
+        .expect("valid");
+        assert!(
+            warnings(&unset.site)
+                .concat()
+                .contains("ignores the callee's time zone")
+        );
         let hours = site.hours.values().next().expect("hours");
         // Monday, 6 July 2026, 00:00 UTC.
         let midnight = TimeMs(1_783_296_000_000);

@@ -94,6 +94,13 @@ pub(super) const TENANT: &[GlobalKey] = &[
         "CDR retention period",
         |site| &mut site.records_days,
     ).since(1),
+    GlobalKey::number(
+        "attempts_per_week",
+        "7",
+        1..=strowger_core::limits::ATTEMPTS_PER_WEEK_MAX,
+        "maximum [attempts per person](../supervisors/dial-results.md#attempt-caps) within seven days, across all campaigns; unlimited by default",
+        |site| &mut site.records.attempts_per_week,
+    ).since(3),
     crm::COUNTRY,
     crm::AREA,
     crm::TRUNK_PREFIX,

@@ -79,7 +79,7 @@ pub(super) fn assert_expiry(fixture: &Fixture) {
 fn granularity_ms(table: Table) -> u64 {
     match table {
         // These are stored by the week and by the day.
-        Table::Contact => 7 * DAY_MS + HOUR_MS,
+        Table::Contact | Table::AttemptLog => 7 * DAY_MS + HOUR_MS,
         Table::Shift => 3 * DAY_MS,
         _ => HOUR_MS,
     }

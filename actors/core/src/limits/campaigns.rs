@@ -70,6 +70,12 @@ pub const TASKS_DAYS: u32 = 90;
 /// Calls in a row that the exchange has given to an agent whose phone was not answered. Then the agent is paused.
 pub const PACED_CALLS_MISSED: u32 = 3;
 
+/// The window of `attempts_per_week`, ms.
+pub const ATTEMPT_WINDOW_MS: u64 = 7 * DAY_MS;
+
+/// The highest `attempts_per_week`. The attempt log drops a week's oldest entries beyond it.
+pub const ATTEMPTS_PER_WEEK_MAX: u64 = 100;
+
 /// The days of a compliance period, over which the abandon limit holds.
 pub const COMPLIANCE_DAYS: u32 = 30;
 

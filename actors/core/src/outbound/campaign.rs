@@ -95,6 +95,9 @@ pub struct CampaignRow {
     /// The agents of its queue have left it for inbound calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_blended: bool,
+    /// The calls that campaigns with the same agents owe it, in millionths.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub credit: i64,
     /// The state of predictive dialling.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub dialer: DialerState,
@@ -129,6 +132,7 @@ impl CampaignRow {
             name,
             is_paused: false,
             is_blended: false,
+            credit: 0,
             dialer: DialerState::default(),
             counts: TaskCounts::default(),
             day: 0,

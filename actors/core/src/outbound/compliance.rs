@@ -72,9 +72,10 @@ impl DialerState {
         (self.answered, self.abandoned)
     }
 
-    /// How many more surplus calls the limit admits on `day`.
-    pub fn abandon_budget(&self, limit_percent: u32, day: u32) -> u64 {
+    /// How many more surplus calls the limit admits on `day`, if `unconfirmed` answers turn out to be machines.
+    pub fn abandon_budget(&self, limit_percent: u32, day: u32, unconfirmed: u64) -> u64 {
         let (answered, abandoned) = self.counts_on(day);
+        let answered = answered.saturating_sub(unconfirmed);
         let limit = u64::from(limit_percent.min(99));
         // The largest n with (abandoned + n) / (answered + n) <= limit / 100.
         let most = (limit * answered).saturating_sub(100 * abandoned) / (100 - limit);
@@ -102,7 +103,7 @@ pub struct ComplianceRow {
     pub messages: u64,
     /// Calls that rang during a node failure, or whose answer crossed the CANCEL.
     pub interrupted: u64,
-    /// Detected answering machines.
+    /// Answering machines, detected or marked by an agent.
     pub machines: u64,
 }
 

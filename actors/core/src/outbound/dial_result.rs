@@ -74,6 +74,9 @@ impl CdrRow {
             _ if is_machine(&self.data) => DialResult::Machine,
             _ if is_abandoned => DialResult::Abandoned,
             _ if has_answered && !self.menus.is_empty() => DialResult::Answered,
+            // A flow without prompts leaves no visit.
+            Disposition::Answered if has_answered => DialResult::Answered,
+            Disposition::Abandoned if self.queue.is_some() => DialResult::Abandoned,
             Disposition::NodeLost => DialResult::Failed,
             _ if last.want == DesiredLegState::Alert => {
                 DialResult::from_response(last.cause.unwrap_or(self.cause))

@@ -1,5 +1,6 @@
 //! Outbound campaigns: call lists, the dialer and the do-not-call list.
 
+pub mod attempt_log;
 pub mod calling_hours;
 pub mod campaign;
 pub mod compliance;
@@ -8,6 +9,7 @@ pub mod lead;
 pub mod list;
 pub mod pacing;
 pub mod recipient;
+mod redial;
 pub mod response;
 pub mod rules;
 pub(crate) mod stages;

@@ -52,6 +52,13 @@ impl CallProfile {
         }
     }
 
+    /// The share of calls that a person answers, in permille and at least 1. Without calls, all are assumed to.
+    pub(crate) fn answer_permille(&self) -> u32 {
+        let answered: u32 = self.answered.iter().sum();
+        let all = answered + self.unanswered.iter().sum::<u32>();
+        (1_000 * answered).checked_div(all).unwrap_or(1_000).max(1)
+    }
+
     /// Adds a conversation.
     pub fn add_talk(&mut self, talk_ms: u64) {
         let mean = if self.talk_ms == 0 {

@@ -10,6 +10,7 @@ use crate::acd::skill::SkillRule;
 use crate::crm::formula::Formula;
 use crate::ids::{AgentId, CampaignName, ClientName, HoursName, QueueName, TrunkName};
 use crate::number::E164;
+use crate::outbound::dial_result::DialResult;
 use crate::time::TimeMs;
 
 /// How agents come to the calls of a campaign.
@@ -58,7 +59,7 @@ pub enum Retry {
 pub struct CampaignSpec {
     /// Its name as people read it.
     pub title: String,
-    /// Place in the order of the site file, from 0. Agents get tasks of the first campaign that has some.
+    /// Place in the order of the site file, from 0. It breaks ties between campaigns that share agents.
     pub place: u32,
     /// The client company for which the calls are made.
     pub client: Option<ClientName>,
@@ -84,6 +85,18 @@ pub struct CampaignSpec {
     pub pause_ms: u64,
     /// The next step by the outcome of a talk. One for a group of outcomes holds for all of them.
     pub retry: BTreeMap<String, Retry>,
+    /// The next step by the result of a call that reached nobody.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub redial: BTreeMap<DialResult, Retry>,
+    /// The site sets no `pause_s`, so each result has its own default delay.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub has_default_delays: bool,
+    /// Its share of the calls of agents whom other campaigns use too; `None` = 1.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub weight: Option<u32>,
+    /// It contacts nobody who has had so many attempts, from any campaign, within seven days.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub attempts_per_week: Option<u32>,
     /// Calls that may be made on one day; `None` = without limit.
     pub calls_per_day: Option<u32>,
     /// Calls of all campaigns that one customer may get on a day.

@@ -27,6 +27,9 @@ pub struct RecordsSpec {
     /// Lists of calls that agents make, by name.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub campaigns: BTreeMap<CampaignName, CampaignSpec>,
+    /// The most attempts that all campaigns together make on one person within seven days.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub attempts_per_week: Option<u32>,
     /// The time zones of number prefixes; empty unless a campaign has local hours.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub callee_zones: crate::outbound::calling_hours::CalleeZones,

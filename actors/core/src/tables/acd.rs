@@ -16,6 +16,7 @@ use crate::crm::ownership::SubjectIdentity;
 use crate::desktop::faq::FaqRow;
 use crate::ids::{AgentId, CallId, CampaignName, ClientName};
 use crate::limits;
+use crate::outbound::attempt_log::{AttemptLogRow, week_prefix};
 use crate::outbound::campaign::CampaignRow;
 use crate::outbound::compliance::ComplianceRow;
 use crate::outbound::list::{LeadList, ListKey};
@@ -50,6 +51,7 @@ register! {
     TASK_INDEX,
     OPT_OUT,
     COMPLIANCE,
+    ATTEMPT_LOG,
     FIGURE<StatsRow, TenantKey<tally::Subject>> in figures,
     INTERVAL,
     INTERVAL_OUTCOME,
@@ -258,6 +260,19 @@ pub const COMPLIANCE: Declaration<ComplianceRow> = Declaration {
     subject: Subject::None,
     parent: None,
     retention: Retention::Forever,
+};
+
+pub const ATTEMPT_LOG: Declaration<AttemptLogRow> = Declaration {
+    table: Table::AttemptLog,
+    level: 3,
+    contents: "Hashed numbers for campaigns' attempt caps, from the end of their week",
+    key: Key::External,
+    client: Client::None,
+    subject: Subject::Derived,
+    parent: None,
+    retention: Retention::AppendOnly(Period::Fixed(limits::ATTEMPT_WINDOW_MS), |age, _| {
+        Age::expired_if(age.key < week_prefix(age.cutoff()).as_slice())
+    }),
 };
 
 pub const FIGURE: Declaration<StatsRow, TenantKey<tally::Subject>> = Declaration {

@@ -325,10 +325,10 @@ fn each(
 }
 
 /// The columns of an export: heading, width, field and form.
-const COLUMNS: [(&str, u8, &str, Form); 15] = [
+const COLUMNS: [(&str, u8, &str, Form); 16] = [
     ("Called", 19, "at", Form::Time),
     ("Number", 18, "number", Form::Text),
-    ("Result", 14, "disposition", Form::Text),
+    ("Result", 14, "result", Form::Text),
     ("Outcome", 20, "outcome", Form::Text),
     ("Agent", 14, "agent", Form::Text),
     ("Campaign", 18, "campaign", Form::Text),
@@ -341,6 +341,7 @@ const COLUMNS: [(&str, u8, &str, Form); 15] = [
     ("Call", 20, "call", Form::Text),
     ("Recording", 20, "recording", Form::Text),
     ("Task", 20, "task", Form::Text),
+    ("Disposition", 14, "disposition", Form::Text),
 ];
 
 /// Writes a row for each call, and one for each task without a call.
@@ -429,13 +430,17 @@ fn calls(task: &Task) -> Vec<Value> {
         "task": task.id, "campaign": task.campaign, "customer": task.customer, "state": task.state,
         "number": task.number, "consent": task.consent, "why": task.why, "made_at": task.made_at,
         "made_by": task.made_by,
-        "variant": task.response.variant, "at": task.response.sent_at, "disposition": task.response.delivery,
+        "variant": task.response.variant, "at": task.response.sent_at, "result": task.response.delivery,
     });
     let attempts = task.attempts.iter().map(|attempt| {
         let mut row = own.clone();
         let attempt = serde_json::to_value(attempt).unwrap_or(Value::Null);
         for (name, value) in attempt.as_object().into_iter().flatten() {
             row[name.as_str()] = value.clone();
+        }
+        // An older node sends no result.
+        if row["result"].is_null() {
+            row["result"] = row["disposition"].clone();
         }
         row
     });

@@ -302,7 +302,7 @@ pub fn task(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
 }
 
 fn attempt(look: &ViewContext<'_>, attempt: &TaskAttempt) -> Line {
-    let result = match &attempt.disposition {
+    let result = match attempt.result.as_ref().or(attempt.disposition.as_ref()) {
         Some(how) => look.display_state(how),
         None => look.translate("in progress").to_owned(),
     };

@@ -109,6 +109,7 @@ impl ViewContext<'_> {
             "no-phone" => "no phone",
             "catching-up" => "catching up",
             "no-answer" => "no answer",
+            "invalid-number" => "invalid number",
             "node-lost" => "node failure",
             "callback-taken" => "callback",
             "resting" => "awaiting retry",

@@ -64,12 +64,11 @@ fn applicable(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorEr
         content.medium() == Some(Medium::Email),
     );
     let can_detect = content.creative.flow.is_some() || spec.pace == DiallingMode::Predictive;
-    let voice_keys =
-        "flow trunk caller_id record script outcome retry attempts pause_s ring_s conversion";
+    let voice_keys = "flow trunk caller_id record script outcome retry redial attempts pause_s ring_s conversion";
     let rules = [
         (
             content.is_agentless(),
-            "pace agents skills wrap_s",
+            "pace agents skills wrap_s weight",
             "in an agentless campaign",
         ),
         (is_text, voice_keys, "in an SMS or e-mail campaign"),

@@ -303,6 +303,14 @@ fn diagnose(leg: &LegRow, progress: &DialProgress, cause: Cause, at: TimeMs) -> 
         if progress.has_progress {
             return has_timed_out.then(|| timeout(SipScope::Callee, "no answer"));
         }
+        // A campaign's ring time can end before the INVITE times out.
+        if has_timed_out
+            && response.is_none()
+            && cause == Cause::SILENCE
+            && leg.want == DesiredLegState::End(Cause::NORMAL)
+        {
+            return Some(timeout(SipScope::Account, "no response"));
+        }
         return (response.is_some() && has_timed_out)
             .then(|| timeout(SipScope::Ambiguous, "no progress after 100 Trying"));
     }

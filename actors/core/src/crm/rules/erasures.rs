@@ -310,6 +310,7 @@ impl State {
             return Ok(Reply::More);
         }
         self.forget_answers(rows, tenant, person);
+        self.erase_attempt_log(rows, tenant, person);
         if let Some(row) = self.erasures.get_mut(&id) {
             row.is_card_gone = true;
         }

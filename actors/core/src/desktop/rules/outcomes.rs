@@ -20,6 +20,7 @@ use crate::encoding::decode_row;
 use crate::ids::{AgentId, CallId, ClientName, QueueName, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
+use crate::outbound::dial_result::MACHINE_OUTCOME;
 use crate::outbound::task::CallTask;
 use crate::pbx::rules::station::unknown_agent;
 use crate::ports::{Rows, Table};
@@ -311,6 +312,11 @@ impl State {
         else {
             return Ok(());
         };
+        if let Action::Outcome { outcome, .. } = action
+            && self.is_machine_outcome(outcome)
+        {
+            self.check_call_outcome(rows, tenant, (*call, agent.as_ref()), outcome)?;
+        }
         // The talks of an agent are those of the agent's tenant: see `may_write`.
         if agent.is_some() {
             return Ok(());
@@ -370,6 +376,27 @@ impl State {
         )))
     }
 
+    /// The same for a call. A campaign call also has the built-in outcome for an answering machine.
+    pub(crate) fn check_call_outcome(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        (id, agent): (CallId, Option<&AgentId>),
+        name: &str,
+    ) -> Result<(), Rejection> {
+        let is_campaign_call = || match self.calls.get(&id) {
+            Some(call) => call.task.is_some(),
+            None => self
+                .ended_call_cdr(rows, id)
+                .is_some_and(|cdr| cdr.task.is_some()),
+        };
+        if self.is_machine_outcome(name) && is_campaign_call() {
+            return Ok(());
+        }
+        let client = self.talk_client(rows, tenant, (id, agent));
+        self.check_outcome_exists(tenant, client.as_ref(), name)
+    }
+
     /// Notes the outcome of a talk, and a note with it.
     pub(crate) fn choose_outcome(
         &mut self,
@@ -379,7 +406,10 @@ impl State {
         (name, note): (String, Option<String>),
     ) -> Result<(), Rejection> {
         self.check_can_annotate(tenant, (id, agent.as_ref()))?;
-        self.check_outcome_exists(tenant, client, &name)?;
+        // The built-in outcome depends on the CDR, so callers check it.
+        if !self.is_machine_outcome(&name) {
+            self.check_outcome_exists(tenant, client, &name)?;
+        }
         if let Some(note) = &note {
             check_text("the note", note, limits::NOTE_BYTES)?;
         }
@@ -478,11 +508,22 @@ impl State {
                     self.last_client(&key.0, agent.workplace.last.as_ref()?)
                 }
             });
+        let is_after_campaign_call = self.agents.get(key).is_some_and(|agent| {
+            !matches!(agent.activity, AgentActivity::Talking(_))
+                && agent
+                    .workplace
+                    .last
+                    .as_ref()
+                    .is_some_and(|last| last.task.is_some())
+        });
         let outcome = self
             .site(&key.0)?
             .outcomes_for(client.as_ref())
-            .nth(place.checked_sub(1)?)?;
-        Some((client, outcome.clone()))
+            .map(String::as_str)
+            .chain((self.has_level(3) && is_after_campaign_call).then_some(MACHINE_OUTCOME))
+            .nth(place.checked_sub(1)?)?
+            .to_owned();
+        Some((client, outcome))
     }
 
     /// A note of the present writer about the talk of an agent, or about the whole call.

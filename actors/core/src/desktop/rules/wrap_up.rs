@@ -78,8 +78,7 @@ impl State {
             None => self.check_call_exists(rows, tenant, end.call)?,
         }
         if let Some(outcome) = &end.outcome {
-            let client = self.talk_client(rows, tenant, (end.call, end.agent.as_ref()));
-            self.check_outcome_exists(tenant, client.as_ref(), outcome)?;
+            self.check_call_outcome(rows, tenant, (end.call, end.agent.as_ref()), outcome)?;
         }
         if let Some(note) = &end.note {
             check_text("the note", note, limits::NOTE_BYTES)?;
@@ -116,7 +115,13 @@ impl State {
             }
             let result =
                 |summary: &WrapUpSummary| summary.answer.as_ref().map(|answer| answer.result);
-            let told = |cdr: &CdrRow| (result(&cdr.summary), cdr.counted_outcomes());
+            let told = |cdr: &CdrRow| {
+                (
+                    result(&cdr.summary),
+                    cdr.counted_outcomes(),
+                    cdr.is_marked_machine(),
+                )
+            };
             let mut new = self.batch.cdrs.iter_mut();
             let (record, before, is_other) = match new.find(|cdr| cdr.call == id) {
                 Some(cdr) => {
@@ -141,7 +146,10 @@ impl State {
                 }
             };
             if is_other {
-                let (answer, outcomes) = before;
+                let (answer, outcomes, was_machine) = before;
+                if was_machine != record.is_marked_machine() {
+                    self.recount_machine(rows, &record);
+                }
                 self.count_outcome(&record, &outcomes);
                 self.update_interaction(rows, &record);
                 self.contact_written(&record, answer);

@@ -42,6 +42,11 @@ impl State {
         row.dialer.abandon_budget(
             spec.dialer.abandon_max_percent,
             site.tariff.periods(latest_end).day,
+            if self.has_level(3) {
+                self.markable_calls(key)
+            } else {
+                0
+            },
         )
     }
 
@@ -115,6 +120,7 @@ impl State {
         let limit = self
             .campaign_spec(&key)
             .map(|spec| spec.dialer.abandon_max_percent);
+        let is_marked = self.has_level(3) && cdr.is_marked_machine();
         // A call that the carrier rejected says nothing about how callees answer.
         let is_rejected = self
             .auto_dial_of(cdr.call)
@@ -175,11 +181,11 @@ impl State {
             period: dialer.period_of(own.day),
             limit_percent: limit.unwrap_or(DialerSpec::default().abandon_max_percent),
             dialled: 1,
-            answered: u64::from(has_talked || is_abandoned),
+            answered: u64::from((has_talked && !is_marked) || is_abandoned),
             abandoned: u64::from(is_abandoned),
             messages: u64::from(fate == PredictiveCallStatus::Abandoned),
             interrupted: u64::from(is_interrupted),
-            machines: u64::from(fate == PredictiveCallStatus::Machine),
+            machines: u64::from(is_marked || fate == PredictiveCallStatus::Machine),
         };
         if call.period == dialer.period {
             dialer.answered += call.answered;

@@ -99,6 +99,7 @@ impl State {
                 self.campaign_row_mut(key)
                     .count_call(site.tariff.periods(now).day);
                 self.charge_message(site, spec);
+                self.log_attempt(rows, &task, task.id.0);
                 if self.has_level(3) {
                     task.state = TaskState::Sending;
                 }

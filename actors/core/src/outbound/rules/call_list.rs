@@ -551,7 +551,18 @@ impl State {
             ("case", task.case.map(|case| case.to_string()).into()),
             ("outcome", task.outcome().map(str::to_owned).into()),
         ];
-        let fields = self.with_campaign(&task.tenant, &task.campaign, fields);
+        let mut fields = self.with_campaign(&task.tenant, &task.campaign, fields);
+        if self.has_level(3) {
+            let attempt = task
+                .attempts
+                .iter()
+                .find(|attempt| Some(attempt.call) == call);
+            let result = attempt.and_then(|attempt| attempt.result);
+            fields.push((
+                "result",
+                result.map(|result| result.as_str().to_owned()).into(),
+            ));
+        }
         self.event(kind, task.id, fields);
     }
 

@@ -14,7 +14,9 @@ use crate::crm::customer::read_customer;
 use crate::crm::rules::customers::set_call_customer;
 use crate::ids::{AgentId, CallId, CampaignName, Extension};
 use crate::limits;
+use crate::number::E164;
 use crate::operations::event::Value;
+use crate::outbound::dial_result::DialResult;
 use crate::outbound::rules::eligibility::{EligibleTask, Outreach};
 use crate::outbound::task::{Attempt, CallTask, Task, TaskState, keys, read_task, tasks_by_index};
 use crate::pbx::rules::station::unknown_agent;
@@ -65,16 +67,18 @@ impl State {
         let has_asked = !is_paced && self.batch.role == Some(Role::Agent);
         let answers = has_asked || spec.is_some_and(|spec| spec.auto_answer);
         let answers = answers && !agent.seated_by_other && request != TaskRequest::RingingPreview;
-        let EligibleTask { task, to, .. } = self.find_task(rows, &taker, campaign, is_paced)?;
+        let EligibleTask {
+            task, number, to, ..
+        } = self.find_task(rows, &taker, campaign, is_paced)?;
         let wish = Dial {
-            called: Some(task.number),
+            called: Some(number),
             auto_answer: answers,
             ..Dial::new(taker.station.1.clone(), to)
         };
         let (call, _) = self.begin_dial(rows, key.0.clone(), wish, self.campaign_anchor())?;
         self.end_wrap_up(key)?;
         let id = task.id;
-        self.begin_task_attempt(rows, task, call, (&key.1, is_paced));
+        self.begin_task_attempt(rows, (task, number), call, (&key.1, is_paced));
         if !is_paced {
             self.mark_preview(call, request == TaskRequest::Preview);
         }
@@ -91,13 +95,14 @@ impl State {
         let agent = self.agent_at(station);
         let key = agent.ok_or_else(|| Rejection::NotFound("agent".to_owned()))?;
         let taker = self.task_taker(&key, Some(id))?;
-        let EligibleTask { task, to, .. } = self.find_task(rows, &taker, None, false)?;
+        let EligibleTask {
+            task, number, to, ..
+        } = self.find_task(rows, &taker, None, false)?;
         self.end_wrap_up(&key)?;
-        let number = task.number;
         if let Some(call) = self.calls.get_mut(&id) {
             call.to.clone_from(&to);
         }
-        self.begin_task_attempt(rows, task, id, (&key.1, false));
+        self.begin_task_attempt(rows, (task, number), id, (&key.1, false));
         self.mark_preview(id, false);
         if self.begin_preview(id) {
             return Ok(());
@@ -190,8 +195,8 @@ impl State {
         u64::try_from(waiting.sum::<usize>()).unwrap_or(u64::MAX)
     }
 
-    /// The next task for an agent: first those that the agent has promised, then those of the campaigns in the order
-    /// of the site. Tasks that cannot be called now are put off, or end. A limit that one campaign has reached does not
+    /// The next task for an agent: first those that the agent has promised, then those of the campaigns in
+    /// [turn](super::sharing). Tasks that cannot be called now are put off, or end. A limit that one campaign has reached does not
     /// keep the agent from the others.
     fn find_task(
         &mut self,
@@ -208,7 +213,8 @@ impl State {
         own.retain(|(name, spec)| {
             let is_meant = campaign.is_none_or(|campaign| campaign == *name);
             let is_automatic = spec.pace == DiallingMode::Progressive
-                || spec.pace == DiallingMode::Predictive && campaign.is_some();
+                || spec.pace == DiallingMode::Predictive
+                    && (campaign.is_some() || self.has_level(3));
             is_meant && (!is_paced || is_automatic)
         });
         if own.is_empty() {
@@ -221,7 +227,12 @@ impl State {
         }
         self.drop_blended(&taker.key, &mut own)?;
         own.retain(|(name, spec)| self.is_campaign_active(site, name, spec));
-        let lists = own.iter().map(|(name, _)| keys::waiting(tenant, name));
+        // Sealed levels take the campaigns in the order of the site, with one budget of tasks for all.
+        let takes_turns = self.has_level(3);
+        let lists = own
+            .iter()
+            .filter(|_| !takes_turns)
+            .map(|(name, _)| keys::waiting(tenant, name));
         let lists = std::iter::once(keys::promised(tenant, agent)).chain(lists);
         let mut left = limits::TASKS_LOOKED_AT;
         let mut refused = None;
@@ -257,6 +268,20 @@ impl State {
                 }
             }
         }
+        if takes_turns {
+            let mut turn = self.campaign_turn(rows, tenant, &own);
+            while let Some(key) = turn.front() {
+                match self.next_eligible_task(rows, &key, how) {
+                    Ok(found) => {
+                        self.charge_turn(&turn);
+                        return Ok(found);
+                    }
+                    Err(Rejection::NobodyDue(_)) => {}
+                    Err(refusal) => refused = Some(refusal),
+                }
+                turn.pass();
+            }
+        }
         let what = format!("nobody is to be called by agent {agent} now");
         Err(refused.unwrap_or(Rejection::NobodyDue(what)))
     }
@@ -265,7 +290,7 @@ impl State {
     pub(crate) fn begin_task_attempt(
         &mut self,
         rows: &mut dyn Rows,
-        before: Task,
+        (before, number): (Task, E164),
         id: CallId,
         (agent, is_paced): (&AgentId, bool),
     ) {
@@ -278,10 +303,15 @@ impl State {
         task.tries += 1;
         (task.agreed, task.is_last) = (None, false);
         task.note.clear();
+        if before.dial_result() == Some(DialResult::InvalidNumber) && before.has_valid_number() {
+            // The same response for another number is new evidence about the trunk.
+            task.refunds.known_status = None;
+        }
+        self.log_attempt(rows, &task, id.0);
         task.attempts.push(Attempt {
             call: id,
             at: now,
-            number: task.number,
+            number,
             agent: agent.clone(),
             is_abandoned: false,
             disposition: None,
@@ -315,7 +345,7 @@ impl State {
             call.task = Some(CallTask {
                 id: task.id,
                 campaign: task.campaign.clone(),
-                number: task.number,
+                number,
                 agent: agent.clone(),
                 is_paced,
                 is_preview: false,
@@ -345,6 +375,18 @@ impl State {
     /// True if an agent may be given a campaign call now.
     pub(crate) fn can_take_task(&self, agent: &TenantKey<AgentId>) -> bool {
         self.is_ready_now(agent) && self.task_taker(agent, None).is_ok()
+    }
+
+    /// The agents who could take a call of a campaign now, longest idle first.
+    pub fn ready_for_campaign(&self, key: &TenantKey<CampaignName>) -> Vec<TenantKey<AgentId>> {
+        let spec = self.campaign_spec(key);
+        let ready = self.campaign_agents(key).filter(|(agent, _)| {
+            self.can_take_task(agent)
+                && spec.is_some_and(|spec| !self.is_blended_out(agent, &key.1, spec))
+        });
+        let mut ready: Vec<_> = ready.collect();
+        ready.sort_by_key(|(_, row)| row.idle_since);
+        ready.into_iter().map(|(agent, _)| agent.clone()).collect()
     }
 
     /// The progressive campaigns in which an agent takes part.

@@ -1,22 +1,21 @@
 //! The one check before any campaign contacts anybody: do-not-call, attempts, calling hours, routes and spending limits.
 
-use std::collections::BTreeMap;
-
 use crate::breaker::CallProvider;
 use crate::breaker::dial::{DialHold, HoldCause};
 use crate::breaker::rules::admission::DialTarget;
 use crate::call::Caller;
 use crate::crm::customer::read_customer;
-use crate::ids::{CampaignName, Extension, TaskId, TrunkName};
+use crate::ids::{CampaignName, Extension, TrunkName};
 use crate::limits;
 use crate::number::E164;
+use crate::outbound::rules::attempt_caps::PersonHistory;
 use crate::outbound::rules::call_list::campaign_of;
 use crate::outbound::rules::lanes::DialCursor;
-use crate::outbound::task::{Attempt, Task, TaskState, is_do_not_call, read_task, tasks_of_person};
+use crate::outbound::task::{Task, TaskState, is_do_not_call, read_task};
 use crate::pbx::dial_plan::{Destination, outbound_route};
 use crate::ports::Rows;
 use crate::security::spending::Limit;
-use crate::site::{CampaignSpec, DiallingMode, Site, local_ms};
+use crate::site::{CampaignSpec, DiallingMode, Site};
 use crate::state::command::Rejection;
 use crate::state::{State, TenantKey};
 use crate::time::TimeMs;
@@ -37,7 +36,9 @@ pub(crate) enum Outreach<'a> {
 /// A task that is eligible now.
 pub(crate) struct EligibleTask {
     pub(crate) task: Task,
-    /// Its number as a phone would dial it.
+    /// The one of its numbers to dial.
+    pub(crate) number: E164,
+    /// That number as a phone would dial it.
     pub(crate) to: String,
     /// An earlier call was abandoned, so a surplus call is not allowed.
     pub(crate) needs_agent: bool,
@@ -100,15 +101,20 @@ impl State {
         let customer = customer.and_then(|id| read_customer(rows, &site.tenant, id));
         let main = customer.and_then(|customer| customer.profile.numbers.first().copied());
         task.number = main.unwrap_or(task.number);
-        match self.verdict(rows, (site, spec), &task, how) {
+        let history = self.person_history(rows, &task);
+        let (number, verdict) = match self.exclusion(rows, (site, spec), &task) {
+            Some((state, why)) => (task.number, Verdict::Over(state, why)),
+            None => self.choose_number((site, spec), (&task, &history), how),
+        };
+        match verdict {
             Verdict::Call(to) => {
                 if task != before {
                     self.write_task(rows, Some(&before), task.clone());
                 }
-                let needs_agent = spec.pace == DiallingMode::Predictive
-                    && calls_with(rows, site, &task, self.meta.now).was_abandoned;
+                let needs_agent = spec.pace == DiallingMode::Predictive && history.was_abandoned;
                 return Ok(Some(EligibleTask {
                     task,
+                    number,
                     to,
                     needs_agent,
                 }));
@@ -154,36 +160,59 @@ impl State {
         Ok(None)
     }
 
-    fn verdict(
+    /// Why a task ends instead of being dialled.
+    fn exclusion(
         &self,
         rows: &dyn Rows,
         (site, spec): (&Site, &CampaignSpec),
         task: &Task,
-        how: Outreach<'_>,
-    ) -> Verdict {
-        let now = self.meta.now;
-        if is_do_not_call(rows, site, &task.campaign, task.number) {
-            return Verdict::Over(TaskState::Never, "the number is among the opt-outs");
+    ) -> Option<(TaskState, &'static str)> {
+        let is_blocked = |number| is_do_not_call(rows, site, &task.campaign, number);
+        if task.known_numbers().into_iter().any(is_blocked) {
+            return Some((TaskState::Never, "the number is among the opt-outs"));
         }
         if task.tries >= spec.attempts || task.attempts.len() >= limits::TASK_ATTEMPTS {
-            return Verdict::Over(TaskState::Done, "called as often as the campaign allows");
+            return Some((TaskState::Done, "called as often as the campaign allows"));
         }
-        if let Some((state, why)) = self.agentless_exclusion(rows, (site, spec), task) {
-            return Verdict::Over(state, why);
-        }
-        if let Some(opens) = self.calling_hours_open_at(site, spec, task.number) {
+        self.agentless_exclusion(rows, (site, spec), task)
+    }
+
+    /// The first number of the rotation that need not wait, or else the one whose wait ends first. Messages go to the
+    /// primary number.
+    fn choose_number(
+        &self,
+        campaign: (&Site, &CampaignSpec),
+        (task, history): (&Task, &PersonHistory),
+        how: Outreach<'_>,
+    ) -> (E164, Verdict) {
+        let judge = |number| (number, self.verdict(campaign, (task, history), number, how));
+        let rotation = task
+            .dial_order(campaign.1)
+            .into_iter()
+            .filter(|_| !matches!(how, Outreach::Text));
+        let best = rotation
+            .map(judge)
+            .min_by_key(|(_, verdict)| match verdict {
+                Verdict::Later(at, _) => Some(*at),
+                Verdict::Call(_) | Verdict::Over(..) | Verdict::Stop(_) | Verdict::Held(_) => None,
+            });
+        best.unwrap_or_else(|| judge(task.number))
+    }
+
+    fn verdict(
+        &self,
+        (site, spec): (&Site, &CampaignSpec),
+        (task, history): (&Task, &PersonHistory),
+        number: E164,
+        how: Outreach<'_>,
+    ) -> Verdict {
+        if let Some(opens) = self.calling_hours_open_at(site, spec, number) {
             return Verdict::Later(opens, "outside the hours of the campaign");
         }
-        let others = calls_with(rows, site, task, now);
-        if others.is_dialled {
-            let at = now.plus(limits::TASK_REST_MS);
-            return Verdict::Later(at, "the customer is being called for another task");
+        if let Some((at, why)) = history.deferral((site, spec), self.meta.now) {
+            return Verdict::Later(at, why);
         }
-        if others.today >= spec.calls_per_customer {
-            let at = next_day(site, now);
-            return Verdict::Later(at, "the customer has had enough calls for today");
-        }
-        let verdict = self.way_to_customer((site, spec), task.number, how);
+        let verdict = self.way_to_customer((site, spec), number, how);
         let (Verdict::Call(to), false) = (&verdict, matches!(how, Outreach::Text)) else {
             return verdict;
         };
@@ -303,43 +332,4 @@ impl State {
             "the trunk's limits bar the number",
         )
     }
-}
-
-/// The calls of campaigns with the customer of a task.
-struct OtherCalls {
-    /// Attempts today, for whichever task.
-    today: u32,
-    /// One is under way.
-    is_dialled: bool,
-    /// One was abandoned: for this task, or recently for another.
-    was_abandoned: bool,
-}
-
-fn calls_with(rows: &dyn Rows, site: &Site, task: &Task, now: TimeMs) -> OtherCalls {
-    let found =
-        tasks_of_person(rows, &site.tenant, task.number, task.customer.as_ref()).into_iter();
-    let all: BTreeMap<TaskId, Task> = found.map(|task| (task.id, task)).collect();
-    let today = site.tariff.periods(now).day;
-    let is_today = |attempt: &&Attempt| site.tariff.periods(attempt.at).day == today;
-    let attempts = all.values().flat_map(|task| &task.attempts);
-    let recent = attempts
-        .clone()
-        .filter(|one| now.since(one.at) < limits::RESERVED_REDIAL_MS);
-    let messages = all
-        .values()
-        .filter_map(|task| task.response.message.as_ref());
-    let messages = messages.filter(|message| site.tariff.periods(message.at).day == today);
-    OtherCalls {
-        was_abandoned: recent.chain(&task.attempts).any(|one| one.is_abandoned),
-        today: u32::try_from(attempts.filter(is_today).count() + messages.count())
-            .unwrap_or(u32::MAX),
-        is_dialled: all.values().any(|task| task.call().is_some()),
-    }
-}
-
-/// The beginning of the next day by the clock of the site.
-fn next_day(site: &Site, now: TimeMs) -> TimeMs {
-    let day_ms = i64::try_from(limits::DAY_MS).unwrap_or(i64::MAX);
-    let gone = local_ms(&site.tariff.offsets, now).rem_euclid(day_ms);
-    now.plus(u64::try_from(day_ms - gone).unwrap_or(limits::DAY_MS))
 }

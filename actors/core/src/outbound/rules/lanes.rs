@@ -153,9 +153,10 @@ impl State {
                 continue;
             };
             // A lane from before a site change may mix calling hours, so its leads are deferred one by one.
+            let number = task.next_number(spec);
             let opens = self
-                .calling_hours_open_at(site, spec, task.number)
-                .filter(|_| task.lead.zone == zone_of(site, spec, task.number));
+                .calling_hours_open_at(site, spec, number)
+                .filter(|_| task.lead.zone == zone_of(site, spec, number));
             let Some(opens) = opens else {
                 cursor.tried.push(head);
                 return Some(head);
@@ -187,7 +188,7 @@ impl State {
             && let Some(site) = self.site(&task.tenant)
             && let Some(spec) = site.campaign(&task.campaign)
         {
-            task.lead.zone = zone_of(site, spec, task.number);
+            task.lead.zone = zone_of(site, spec, task.next_number(spec));
         }
     }
 

@@ -70,18 +70,6 @@ impl State {
         })
     }
 
-    /// The agents who could take a call of a campaign now, longest idle first.
-    pub fn ready_for_campaign(&self, key: &TenantKey<CampaignName>) -> Vec<TenantKey<AgentId>> {
-        let spec = self.campaign_spec(key);
-        let ready = self.campaign_agents(key).filter(|(agent, _)| {
-            self.can_take_task(agent)
-                && spec.is_some_and(|spec| !self.is_blended_out(agent, &key.1, spec))
-        });
-        let mut ready: Vec<_> = ready.collect();
-        ready.sort_by_key(|(_, row)| row.idle_since);
-        ready.into_iter().map(|(agent, _)| agent.clone()).collect()
-    }
-
     /// Starts the calls of a plan. If it starts none, the refusal says why.
     pub(crate) fn pace_campaign(
         &mut self,
@@ -105,7 +93,11 @@ impl State {
             if !is_planned && !self.has_promised_call(rows, &agent, &key.1) {
                 continue;
             }
-            result = self.dial_reserved(rows, &agent, &key.1);
+            result = if is_planned && self.has_level(3) {
+                self.dial_for_plan(rows, &key, &agent, None)
+            } else {
+                self.dial_reserved(rows, &agent, &key.1)
+            };
             started += usize::from(result.is_ok());
             if result.is_ok() && !is_planned {
                 // The plan counted on this agent.
@@ -129,7 +121,11 @@ impl State {
         key: &TenantKey<CampaignName>,
         calls: usize,
     ) -> Result<(), Rejection> {
-        for _ in 0..calls.min(limits::CALLS_PER_PACE) {
+        let calls = calls.min(limits::CALLS_PER_PACE);
+        if calls > 0 && self.has_competing_campaign(rows, key) {
+            return self.dial_shared(rows, key, calls);
+        }
+        for _ in 0..calls {
             if self.surplus_allowance(key) == 0 {
                 let what = "the abandon limit admits no further surplus call";
                 return Err(Rejection::Conflict(what.to_owned()));

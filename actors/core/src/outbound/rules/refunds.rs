@@ -4,15 +4,22 @@ use crate::breaker::CallProvider;
 use crate::breaker::dial::{Dispute, Refund, Refunds};
 use crate::ids::{CallId, TaskId};
 use crate::limits;
+use crate::outbound::dial_result::DialResult;
 use crate::outbound::task::{Task, TaskState, read_task};
 use crate::ports::Rows;
 use crate::state::{State, TenantKey};
 
 impl State {
-    /// Removes an attempt that the callee cannot have noticed from the task and the daily count.
-    pub(crate) fn forget_attempt(&mut self, task: &mut Task, call: CallId) -> Option<()> {
+    /// Removes an attempt that the callee cannot have noticed from the task, the caps and the daily count.
+    pub(crate) fn forget_attempt(
+        &mut self,
+        rows: &mut dyn Rows,
+        task: &mut Task,
+        call: CallId,
+    ) -> Option<()> {
         let place = task.attempts.iter().position(|one| one.call == call)?;
         let begun_at = task.attempts.remove(place).at;
+        self.unlog_attempt(rows, task, (begun_at, call.0));
         task.tries = task.tries.saturating_sub(1);
         let day = self.site(&task.tenant)?.tariff.periods(begun_at).day;
         self.campaign_row_mut(&(task.tenant.clone(), task.campaign.clone()))
@@ -21,11 +28,20 @@ impl State {
     }
 
     /// Refunds a task's last call, and puts the task back on the list.
-    pub(crate) fn refund_task(&mut self, task: &mut Task, call: CallId, refund: &Refund) {
+    pub(crate) fn refund_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        task: &mut Task,
+        call: CallId,
+        refund: &Refund,
+    ) {
         if refund.has_rung {
+            if let Some(attempt) = task.attempt_mut(call) {
+                attempt.result = Some(DialResult::Failed);
+            }
             task.tries = task.tries.saturating_sub(1);
         } else {
-            self.forget_attempt(task, call);
+            self.forget_attempt(rows, task, call);
         }
         if task.is_last {
             task.state = TaskState::Done;
@@ -52,7 +68,43 @@ impl State {
     pub(crate) fn refund_streaks(&mut self, rows: &mut dyn Rows) {
         for (breaker, task, call) in std::mem::take(&mut self.batch.tasks.refunds) {
             self.refund_charged(rows, &breaker, task, call);
+            if self
+                .breakers
+                .get(&breaker)
+                .is_some_and(|row| row.run_status().is_some())
+                && let Some(task) = read_task(rows, &breaker.0, task)
+            {
+                self.revalidate_number(rows, &task, call);
+            }
         }
+    }
+
+    /// Withdraws an `invalid_number` that was part of an outage, although the task has gone on to another number.
+    fn revalidate_number(
+        &mut self,
+        rows: &mut dyn Rows,
+        before: &Task,
+        call: CallId,
+    ) -> Option<()> {
+        let invalid = Some(DialResult::InvalidNumber);
+        let mut task = before.clone();
+        let attempt = task
+            .attempt_mut(call)
+            .filter(|attempt| attempt.result == invalid)?;
+        attempt.result = Some(DialResult::Failed);
+        let dialled_at = attempt.at;
+        task.tries = task.tries.saturating_sub(1);
+        if task.state == TaskState::Done
+            && before.dial_result() == invalid
+            && !task.is_last
+            && !task.is_superseded(rows, dialled_at)
+        {
+            (task.state, task.due) = (TaskState::Again, self.meta.now.plus(limits::TASK_REST_MS));
+            task.note.clear();
+            self.task_event("task.again", &task, Some(call));
+        }
+        self.write_task(rows, Some(before), task);
+        Some(())
     }
 
     fn refund_charged(
@@ -107,7 +159,7 @@ impl State {
             disputed: None,
             ..before.clone()
         };
-        self.refund_task(&mut task, call, &refund);
+        self.refund_task(rows, &mut task, call, &refund);
         self.write_task(rows, Some(&before), task);
         Some(())
     }

@@ -99,13 +99,14 @@ impl State {
             .legs
             .first()
             .filter(|leg| matches!(leg.role, LegRole::Trunk(..)));
-        let is_served =
-            callee.is_some_and(|leg| leg.answered_at.is_some()) && !cdr.menus.is_empty();
+        let is_served = callee.is_some_and(|leg| leg.answered_at.is_some())
+            && (!cdr.menus.is_empty()
+                || (self.has_level(3) && cdr.disposition == Disposition::Answered));
         let has_bot_failed = task.response.answers.is_empty()
             && self
                 .auto_dial_of(cdr.call)
                 .is_some_and(|dial| dial.bot_served == Some(false));
-        cdr.answered_at.is_some()
+        (cdr.answered_at.is_some() && !(self.has_level(3) && cdr.is_marked_machine()))
             || (is_served
                 && !has_bot_failed
                 && !is_machine(&cdr.data)

@@ -9,12 +9,14 @@
 use crate::breaker::dial::{Refund, Refunds};
 use crate::call::cdr::CdrRow;
 use crate::call::{CallRow, Cause, Disposition, LegRole};
+use crate::crm::customer::read_customer;
 use crate::desktop::rules::outcomes::check_text;
 use crate::ids::{AgentId, CallId, ClientName, TenantId};
 use crate::ivr::flow::ScriptRun;
 use crate::limits;
 use crate::number::E164;
 use crate::operations::event::Value;
+use crate::outbound::dial_result::DialResult;
 use crate::outbound::task::{CallTask, OptOut, Task, TaskState, keys, read_task, tasks_by_index};
 use crate::ports::{Rows, Table};
 use crate::site::Retry;
@@ -42,6 +44,7 @@ impl State {
         // Before the task is read: it may have been erased.
         let is_abandoned = self.count_call_end(rows, own, cdr);
         let Some(before) = read_task(rows, &cdr.tenant, own.id) else {
+            self.opt_out_without_task(rows, cdr);
             return;
         };
         let mut task = before.clone();
@@ -53,6 +56,7 @@ impl State {
         if !cdr.legs.iter().any(|leg| is_outside(&leg.role)) {
             match refund {
                 Some(refund) => self.refund_task(
+                    rows,
                     &mut task,
                     cdr.call,
                     &Refund {
@@ -60,12 +64,14 @@ impl State {
                         ..refund
                     },
                 ),
-                None => self.not_dialled(&mut task, cdr, is_present),
+                None => self.not_dialled(rows, &mut task, cdr, is_present),
             }
             return self.write_task(rows, Some(&before), task);
         }
         let outcome = self.attempt_outcome(&before, cdr);
+        let result = self.attempt_result(&before, cdr);
         if let Some(attempt) = task.attempt_mut(cdr.call) {
+            attempt.result = result;
             attempt.disposition = Some(cdr.disposition);
             attempt.is_abandoned = is_abandoned;
             attempt.outcome = outcome;
@@ -78,7 +84,7 @@ impl State {
         // An agent, a survey answer or an outcome settles the task in spite of the failure.
         let is_unsettled = !self.has_reached_callee(&task, cdr) && task.outcome().is_none();
         if let Some(refund) = refund.filter(|_| is_unsettled) {
-            self.refund_task(&mut task, cdr.call, &refund);
+            self.refund_task(rows, &mut task, cdr.call, &refund);
             return self.write_task(rows, Some(&before), task);
         }
         if is_present {
@@ -90,8 +96,46 @@ impl State {
                 ..Refunds::default()
             };
             self.next_step(&mut task, cdr);
+        } else if result.is_some() {
+            // A DNC entry has closed the task during the call, so no other event has the result.
+            self.task_event("task.updated", &task, Some(cdr.call));
         }
         self.move_on(rows, &before, task, cdr.call);
+    }
+
+    /// The result to store: the CDR's, unless a provider's failure explains it.
+    fn attempt_result(&self, task: &Task, cdr: &CdrRow) -> Option<DialResult> {
+        let trunk = cdr
+            .outbound_trunk()
+            .map(|name| (cdr.tenant.clone(), name.clone()));
+        let outage = trunk.and_then(|trunk| self.trunk_outage(&trunk));
+        Some(match cdr.dial_result().filter(|_| self.has_level(3))? {
+            DialResult::InvalidNumber if outage.is_some_and(|open| open.run_status.is_some()) => {
+                DialResult::Failed
+            }
+            DialResult::Answered
+                if cdr.first_answered_at().is_none() && !self.has_reached_callee(task, cdr) =>
+            {
+                DialResult::Failed
+            }
+            result => result,
+        })
+    }
+
+    /// A `never` outcome holds even if the lead was deleted during the call or its wrap-up.
+    fn opt_out_without_task(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) -> Option<()> {
+        let own = cdr.task.as_ref().filter(|_| self.has_level(3))?;
+        let spec = self.site(&cdr.tenant)?.campaign(&own.campaign)?;
+        let mut outcomes = cdr.final_outcomes().into_iter();
+        let outcome =
+            outcomes.find(|outcome| spec.retry_after(&outcome.name) == Some(Retry::Never))?;
+        self.opt_out(
+            rows,
+            &cdr.tenant,
+            own.number,
+            (outcome.name.clone(), Some(cdr.call)),
+        );
+        Some(())
     }
 
     /// Writes a task after an attempt. If the customer wants no more calls, that holds for all campaigns.
@@ -108,9 +152,15 @@ impl State {
 
     /// The agent's phone was not answered, or no line was free: the customer has noticed nothing, and this was no
     /// attempt.
-    fn not_dialled(&mut self, task: &mut Task, cdr: &CdrRow, is_present: bool) {
+    fn not_dialled(
+        &mut self,
+        rows: &mut dyn Rows,
+        task: &mut Task,
+        cdr: &CdrRow,
+        is_present: bool,
+    ) {
         let now = self.meta.now;
-        self.forget_attempt(task, cdr.call);
+        self.forget_attempt(rows, task, cdr.call);
         if !is_present {
             return;
         }
@@ -173,8 +223,7 @@ impl State {
         Some((call.tenant.clone(), task.agent.clone()))
     }
 
-    /// Decides what follows an attempt: by the outcome that the agent has chosen, or else by whether the customer
-    /// has answered.
+    /// Decides what follows an attempt: by the outcome that the agent has chosen, or else by the dial result.
     fn next_step(&mut self, task: &mut Task, cdr: &CdrRow) {
         let now = self.meta.now;
         let site = self.site(&task.tenant).cloned();
@@ -184,7 +233,9 @@ impl State {
             .and_then(|outcome| spec?.retry_after(outcome));
         // A campaign that has left the site may come back with its tasks.
         let attempts = spec.map_or(u32::MAX, |spec| spec.attempts);
-        let pause_ms = spec.map_or(limits::TASK_REST_MS, |spec| spec.pause_ms);
+        let delay_ms = spec.map_or(Some(limits::TASK_REST_MS), |spec| {
+            task.redial_delay_ms(spec)
+        });
         task.note.clear();
         let is_answered = self.record_amd_result(task, cdr) || self.has_reached_callee(task, cdr);
         let due = match (retry, task.agreed) {
@@ -197,11 +248,16 @@ impl State {
             (Some(Retry::Again(after_ms)), None) => Some(now.plus(after_ms)),
             (Some(Retry::Done), None) => None,
             (None, None) if is_answered => None,
+            (None, None) if delay_ms.is_none() => {
+                let result = task.dial_result().map_or("", DialResult::as_str);
+                task.note = format!("not redialled after {result}");
+                None
+            }
             (None, None) if task.tries >= attempts => {
                 "called as often as the campaign allows".clone_into(&mut task.note);
                 None
             }
-            (None, None) => Some(now.plus(pause_ms)),
+            (None, None) => delay_ms.map(|delay_ms| now.plus(delay_ms)),
         };
         let tries = task.tries;
         let kind = match due {
@@ -227,6 +283,7 @@ impl State {
     pub(crate) fn apply_task_outcome(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) {
         let own = cdr.task.as_ref();
         let Some(before) = own.and_then(|own| read_task(rows, &cdr.tenant, own.id)) else {
+            self.opt_out_without_task(rows, cdr);
             return;
         };
         let outcome = self.attempt_outcome(&before, cdr);
@@ -239,6 +296,9 @@ impl State {
             return;
         }
         attempt.outcome.clone_from(&outcome);
+        if self.has_level(3) {
+            task.apply_machine_mark(cdr);
+        }
         let last = task.attempts.last().map(|last| last.call);
         let is_over = task.call().is_none() && task.state != TaskState::Never;
         if last == Some(cdr.call) && is_over {
@@ -305,9 +365,46 @@ impl State {
         self.add_to_dnc(rows, (tenant, list.as_ref()), number, (why, call));
     }
 
-    /// Adds a number to a client's DNC list or the global one, closes the tasks that this blocks, and cancels their
-    /// unanswered calls.
+    /// Adds a number to a client's DNC list or the global one. An opt-out in a campaign call covers all numbers of the
+    /// lead and of its customer.
     pub(crate) fn add_to_dnc(
+        &mut self,
+        rows: &mut dyn Rows,
+        list: (&TenantId, Option<&ClientName>),
+        number: E164,
+        (why, call): (String, Option<CallId>),
+    ) {
+        let mut numbers = std::collections::BTreeSet::from([number]);
+        let lead = call.filter(|_| self.has_level(3)).and_then(|call| {
+            let tasks = tasks_by_index(
+                rows,
+                list.0,
+                (&keys::by_number(list.0, number), None),
+                limits::TASKS_OF_ONE,
+            );
+            tasks
+                .into_iter()
+                .find(|task| task.attempts.iter().any(|attempt| attempt.call == call))
+        });
+        if let Some(lead) = lead {
+            let customer = lead
+                .customer
+                .as_ref()
+                .and_then(|id| read_customer(rows, list.0, id));
+            numbers.extend(lead.known_numbers());
+            numbers.extend(
+                customer
+                    .into_iter()
+                    .flat_map(|customer| customer.profile.numbers),
+            );
+        }
+        for number in numbers {
+            self.add_dnc_entry(rows, list, number, (why.clone(), call));
+        }
+    }
+
+    /// Writes one DNC entry, closes the tasks that it blocks, and cancels their unanswered calls.
+    fn add_dnc_entry(
         &mut self,
         rows: &mut dyn Rows,
         (tenant, client): (&TenantId, Option<&ClientName>),

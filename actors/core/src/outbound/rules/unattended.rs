@@ -30,7 +30,9 @@ impl State {
     pub(crate) fn dial_unattended(
         &mut self,
         rows: &mut dyn Rows,
-        EligibleTask { task, to, .. }: EligibleTask,
+        EligibleTask {
+            task, number, to, ..
+        }: EligibleTask,
         (address, epoch, node): Anchor,
     ) -> Option<CallId> {
         let site = self.site(&task.tenant).cloned()?;
@@ -44,11 +46,11 @@ impl State {
             ("to", to.as_str().into()),
         ];
         let arrived = CallArrived {
-            called: Some(task.number),
+            called: Some(number),
             ..CallArrived::new(task.tenant.clone(), address, node, epoch, from, to)
         };
         let client = site.client_of_campaign(spec);
-        let mut known = customers_by_number(rows, &task.tenant, task.number).into_iter();
+        let mut known = customers_by_number(rows, &task.tenant, number).into_iter();
         let known = known.find(|one| task.customer.is_none() && one.is_visible_to(client));
         let mut call = self.new_call(arrived);
         let (id, until) = (call.id, self.meta.now.plus(spec.dialer.ring_ms));
@@ -64,7 +66,7 @@ impl State {
             );
         }
         self.calls.insert(call);
-        self.begin_task_attempt(rows, task, id, (&AgentId::from(""), true));
+        self.begin_task_attempt(rows, (task, number), id, (&AgentId::from(""), true));
         if self.dial_out(id, None).is_err() {
             self.close_call(id, (Disposition::Failed, Cause::CONGESTION));
             return None;

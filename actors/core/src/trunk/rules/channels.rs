@@ -406,6 +406,7 @@ impl State {
             self.add_leg_record_rule(id, leg, rule.record);
             self.seize_channel(&site, &trunk, leg);
             self.record_trunk_dial(id, &trunk, leg);
+            self.start_campaign_ring_timeout(id);
             self.track_outbound_call(id);
             self.open_bill(leg, outgoing, name);
             return Ok(());

@@ -111,6 +111,7 @@ export default {
   saved: 'Saved',
   not_saved: 'Not saved yet',
   outcome: 'Outcome',
+  outcome_machine: 'answering machine',
   outcome_first: 'Select an outcome to become Ready',
   overdue: 'overdue',
   due: 'due {time}',

@@ -111,6 +111,7 @@ export default {
   saved: '已保存',
   not_saved: '尚未保存',
   outcome: '服务小结',
+  outcome_machine: '答录机',
   outcome_first: '请先选择服务小结',
   overdue: '已超期',
   due: '{time}到期',

@@ -119,6 +119,10 @@ pub(crate) async fn submit(
         let fault = inactive_level(&format!("`{}`", key.name), key.level);
         return Err(ApiError(fault.at(key.place.clone())));
     }
+    for campaign in read.site.records.campaigns.values_mut() {
+        // It follows from an absent key, so it must not make the site need level 3.
+        campaign.has_default_delays &= active >= 3;
+    }
     keep_realm(context, &mut read.site);
     lacking.check(&read.site)?;
     let named = UploadedSiteFile {

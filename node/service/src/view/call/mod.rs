@@ -226,6 +226,7 @@ pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
         callback: row.callback.map(|call| call.to_string()),
         node: Some(row.node.to_string()),
         disposition: row.disposition.as_str().to_owned(),
+        dial_result: row.dial_result().map(|result| result.as_str().to_owned()),
         sip_status: Some(row.cause.status),
         trunk_failure: failure::describe(row),
         q850: Some(row.cause.q850),

@@ -6,6 +6,7 @@ use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::ids::{AgentId, CampaignName, TaskId, TenantId};
 use strowger_core::limits::TASKS_OF_ONE;
 use strowger_core::outbound::campaign::ListScan;
+use strowger_core::outbound::dial_result::MACHINE_OUTCOME;
 use strowger_core::outbound::recipient::is_address_key;
 use strowger_core::outbound::task::{
     Attempt, CallTask, OptOut, Task, TaskState, keys, read_task, tasks_by_index,
@@ -150,6 +151,7 @@ pub fn named_task(rows: &dyn RowsRead, tenant: &TenantId, row: &Task) -> api::Ta
     let customer = customer.and_then(|id| read_customer(rows, tenant, id));
     api::Task {
         name: customer.map(|customer| customer.profile.name),
+        attempts: resolved_attempts(rows, row),
         ..task(row)
     }
 }
@@ -183,6 +185,17 @@ pub fn task(row: &Task) -> api::Task {
     }
 }
 
+/// A task's attempts, with the results from their CDRs where none is stored.
+fn resolved_attempts(rows: &dyn RowsRead, task: &Task) -> Vec<api::TaskAttempt> {
+    let resolve = |row: &Attempt| api::TaskAttempt {
+        result: row
+            .resolve_result(rows)
+            .map(|result| result.as_str().to_owned()),
+        ..attempt(row)
+    };
+    task.attempts.iter().map(resolve).collect()
+}
+
 fn attempt(row: &Attempt) -> api::TaskAttempt {
     api::TaskAttempt {
         call: row.call.to_string(),
@@ -190,6 +203,7 @@ fn attempt(row: &Attempt) -> api::TaskAttempt {
         number: row.number.to_string(),
         agent: row.agent.to_string(),
         disposition: row.disposition.map(|how| how.as_str().to_owned()),
+        result: row.dial_result().map(|result| result.as_str().to_owned()),
         outcome: row.outcome.clone(),
         recording: None,
     }
@@ -244,6 +258,28 @@ pub(crate) fn add_to_desk(
         desk.script = spec.guide.as_ref().and_then(|name| script(site, name));
         desk.outcomes.forced = spec.outcome == OutcomeRule::Forced;
     }
+    if state.has_level(3) {
+        add_machine_outcome(&mut desk.outcomes);
+    }
+}
+
+/// Appends the built-in outcome of campaign calls, unless the site has one of that name.
+fn add_machine_outcome(outcomes: &mut api::DeskOutcomes) {
+    fn last_number(tree: &[api::DeskOutcome]) -> Option<u64> {
+        tree.iter()
+            .filter_map(|one| one.number.max(last_number(&one.children)))
+            .max()
+    }
+    // Only the site's own outcomes make a choice mandatory.
+    outcomes.forced &= !outcomes.tree.is_empty();
+    if outcomes.tree.iter().all(|one| one.name != MACHINE_OUTCOME) {
+        let number = last_number(&outcomes.tree).unwrap_or(0) + 1;
+        outcomes.tree.push(api::DeskOutcome {
+            name: MACHINE_OUTCOME.to_owned(),
+            number: Some(number),
+            children: Vec::new(),
+        });
+    }
 }
 
 /// Adds to the task on a desk what its row says.
@@ -263,7 +299,7 @@ pub(crate) fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, site: &Si
             .or(desk.script.take());
     }
     shown.again_at = row.agreed.map(TimeMs::rfc3339);
-    shown.attempts = row.attempts.iter().map(attempt).collect();
+    shown.attempts = resolved_attempts(rows, &row);
     shown.case = row.case.map(|case| case.to_string());
     (shown.why, shown.consent) = (row.why, row.consent);
 }

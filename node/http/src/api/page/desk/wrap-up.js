@@ -47,6 +47,9 @@ export function leaveOutcomeGroup(desk) {
   redraw();
 }
 
+/** Translates the built-in outcome of campaign calls. @param {string} name */
+const outcomeLabel = (name) => (name === 'answering machine' ? say('outcome_machine') : name);
+
 /** @param {HTMLElement | null} element */
 const reveal = (element) => document.activeElement === document.body && element?.closest('.column')?.scrollTo(0, 0);
 
@@ -56,7 +59,7 @@ export function Outcomes(desk, { outcomePath: path }) {
   return desk.outcomes.tree.length > 0 && Panel('outcomes', joined(title, path.join(' / ') || desk.wrap_up?.outcome), html`
     <div class="choices pairs" ref=${reveal}>
       ${outcomesOf(desk).map(({ name, children }, index) =>
-        Button(children.length ? `${name} …` : name, () => selectOutcome(desk, index), { key: digit(index) }))}
+        Button(children.length ? `${name} …` : outcomeLabel(name), () => selectOutcome(desk, index), { key: digit(index) }))}
       ${path.length > 0 && Button(say('back'), () => leaveOutcomeGroup(desk), { key: 'Esc' })}
     </div>`);
 }
