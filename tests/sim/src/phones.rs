@@ -512,6 +512,12 @@ impl World {
         if name.starts_with("beyond ") && self.is_carrier_down() {
             return self.after(5, Event::Habit(number, Habit::Refuse(OUTAGE_STATUS)));
         }
+        if name
+            .strip_prefix("beyond ")
+            .is_some_and(crate::customers::leads::is_dead)
+        {
+            return self.after(5, Event::Habit(number, Habit::Refuse(404)));
+        }
         let agent = name.contains("agent");
         let draw = if self.calm {
             0

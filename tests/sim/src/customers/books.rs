@@ -17,7 +17,7 @@ use strowger_core::state::command::{
 use strowger_core::state::engine::machine::{decode_command, decode_reply};
 use strowger_core::time::TimeMs;
 
-use super::site;
+use super::{leads, site};
 use crate::carrier::{Carrier, is_refundable};
 use crate::plan::Plan;
 use crate::site::tenant;
@@ -51,6 +51,8 @@ pub struct Books {
     pub cases: usize,
     /// The trunk over which they are dialled.
     pub carrier: Carrier,
+    /// Calls to the leads of lists.
+    pub leads: leads::LeadCalls,
 }
 
 impl World {
@@ -97,6 +99,7 @@ impl World {
             }
         }
         self.check_carrier(state);
+        self.check_lead_calls(records, state);
         if let Err((property, why)) = self.books.judge(&self.plan, records, state) {
             self.broken(property, why);
         }
@@ -233,8 +236,8 @@ impl Books {
         self.dials += 1;
         let tries = self.tries.entry(task.id).or_default();
         *tries += 1;
-        // Where calls are promised for cases, another promise begins the count anew.
-        let is_limited = task.campaign.as_str() != site::CALL_BACKS;
+        // Where calls are promised for cases, another promise begins the count anew, and so does a recycle.
+        let is_limited = [site::CHECK, site::PREDICTIVE].contains(&task.campaign.as_str());
         let refused = self.opted_out.get(&task.number);
         let why = if refused.is_some_and(|since| *since < at) {
             "who has opted out"

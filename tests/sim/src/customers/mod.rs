@@ -6,6 +6,7 @@
 //! | `site` | the part of the site about them |
 //! | `work` | what agents do about them |
 //! | `imports` | mistaken imports and their undo |
+//! | `leads` | lead lists, and the check for forbidden calls |
 //! | `sorting` | a node sorts them, as the daemon does |
 //! | `books` | notes what was committed, and judges each call for a campaign |
 //! | `accounts` | holds all rows about them against each other |
@@ -14,6 +15,7 @@ pub mod accounts;
 mod attribution;
 pub mod books;
 pub mod imports;
+pub mod leads;
 pub mod site;
 pub mod sorting;
 pub mod work;

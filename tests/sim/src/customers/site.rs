@@ -204,7 +204,7 @@ fn cases() -> BTreeMap<KindName, CaseSpec> {
     BTreeMap::from([("complaint".into(), complaint), ("repair".into(), repair)])
 }
 
-fn campaign(place: u32, pace: DiallingMode) -> CampaignSpec {
+pub(super) fn campaign(place: u32, pace: DiallingMode) -> CampaignSpec {
     let retry = [("later", Retry::Again(30_000)), (REFUSES, Retry::Never)];
     CampaignSpec {
         place,

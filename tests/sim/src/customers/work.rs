@@ -13,6 +13,7 @@ use strowger_core::crm::lead::LeadInput;
 use strowger_core::crm::{OfferResult, Profile};
 use strowger_core::desktop::rules::outcomes::read_cdr;
 use strowger_core::ids::{AgentId, CallId};
+use strowger_core::outbound::dial_result::MACHINE_OUTCOME;
 use strowger_core::outbound::task::{NewTask, keys, tasks_by_index};
 use strowger_core::state::State;
 use strowger_core::state::command::{
@@ -20,7 +21,7 @@ use strowger_core::state::command::{
 };
 use strowger_core::time::TimeMs;
 
-use super::{accounts, imports, site};
+use super::{accounts, imports, leads, site};
 use crate::chance::Chance;
 use crate::operators::change_site;
 use crate::site::tenant;
@@ -119,6 +120,9 @@ fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
     if state.has_level(3) && world.chance.once_in(100) {
         return super::attribution::act_on_call(world, state);
     }
+    if state.has_level(3) && world.chance.once_in(150) {
+        return leads::manage(world, state).map(CrmChange::Task).map(of_crm);
+    }
     let change = match world.chance.within(0, 99) {
         0..=19 if world.plan.channels => {
             Some(CrmChange::Task(add_task(world, state, site::PREDICTIVE)))
@@ -166,8 +170,13 @@ fn end_talk(world: &mut World, node: u64, state: &State, agent: &AgentRow) -> Op
     let may_refuse = last.task.is_some() && world.books.may_opt_out(&world.plan);
     let (calm, chance) = (world.calm, &mut world.chance);
     let refuses = may_refuse && chance.once_in(30);
+    // On a predictive call, a mark that arrives after wrap-up may rightly exceed the abandon limit.
+    let may_mark =
+        state.has_level(3) && !calm && last.task.as_ref().is_some_and(|task| task.fate.is_none());
     let outcome = if refuses {
         site::REFUSES
+    } else if may_mark && chance.once_in(200) {
+        MACHINE_OUTCOME
     } else {
         *chance.pick(&site::OUTCOMES)?
     };

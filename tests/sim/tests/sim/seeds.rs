@@ -96,6 +96,7 @@ fn some_seeds_of_faults_break_nothing() {
         "outbox deliveries",
         "messages failed",
         "leads dialled",
+        "calls to listed leads",
         "sales leads",
         "imports undone",
         "pacing rounds",

@@ -1,0 +1,217 @@
+//! Two campaigns on shared agents, whose lead lists overlap and are imported, paused, recycled and deleted at random.
+//! The `forbidden-call` check judges their calls by numbers and carrier responses alone.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::ids::{CallId, ListId, TaskId};
+use strowger_core::number::E164;
+use strowger_core::outbound::dial_result::DialResult;
+use strowger_core::outbound::list::RecycleFilter;
+use strowger_core::outbound::task::{CallTask, NewTask};
+use strowger_core::site::{DiallingMode, Retry, Site};
+use strowger_core::state::State;
+use strowger_core::state::command::{
+    LeadBatch, ListChange, ListSettings, NewLead, NewOptOut, TaskChange,
+};
+
+use super::books::is_outside;
+use super::site;
+use crate::carrier::is_refundable;
+use crate::site::tenant;
+use crate::world::World;
+
+/// The campaigns with lists.
+pub const CAMPAIGNS: [&str; 2] = ["leads-a", "leads-b"];
+const WEEKLY_CAP: u32 = 3;
+/// A number is this prefix, six digits for the person, and one for the phone.
+const PREFIX: &str = "4940";
+const PHONES: u64 = 3;
+/// Imports draw from so many people, and one of them is replaced in each interval.
+const PEOPLE: u64 = 3;
+const NEW_PERSON_MS: u64 = 30_000;
+
+/// What the checker has seen.
+#[derive(Debug, Default)]
+pub struct LeadCalls {
+    /// A CDR is written again with each late outcome, but judged once.
+    judged: BTreeSet<CallId>,
+    /// By person, the calls that no refund can cover.
+    attempts: BTreeMap<u64, u32>,
+    invalid: BTreeSet<(TaskId, E164)>,
+    /// The lists that were paused after the previous entry, with their revisions.
+    paused: BTreeSet<(ListId, u64)>,
+}
+
+/// Adds the campaigns. The second is predictive if the site has such a campaign, and competes with that.
+pub fn extend(site: &mut Site) {
+    let campaigns = &mut site.records.campaigns;
+    for ((name, model), weight) in CAMPAIGNS
+        .into_iter()
+        .zip([site::CHECK, site::PREDICTIVE])
+        .zip(1..)
+    {
+        let model = campaigns.iter().find(|(name, _)| name.as_str() == model);
+        let mut spec = model.map_or_else(
+            || site::campaign(0, DiallingMode::Progressive),
+            |(_, spec)| spec.clone(),
+        );
+        (spec.place, spec.weight, spec.attempts_per_week) =
+            (2 + weight, Some(weight), Some(WEEKLY_CAP));
+        spec.redial.insert(DialResult::Busy, Retry::Again(3_000));
+        campaigns.insert(name.into(), spec);
+    }
+}
+
+/// True if the carrier responds 404 to this dial string.
+pub fn is_dead(dialled: &str) -> bool {
+    suffix(dialled).is_some_and(|digits| digits.is_multiple_of(4))
+}
+
+/// One action of a supervisor.
+pub fn manage(world: &mut World, state: &State) -> Option<TaskChange> {
+    let person = world.now() / NEW_PERSON_MS + world.chance.within(1, PEOPLE);
+    let campaign = *world.chance.pick(&CAMPAIGNS)?;
+    let list = state.list_named(&tenant(), &campaign.into(), list_of(person));
+    let change = match (world.chance.within(0, 19), list) {
+        (0, _) if world.books.may_opt_out(&world.plan) => {
+            let number = number(person, world.chance.within(0, PHONES - 1))?;
+            return Some(TaskChange::OptOut(vec![NewOptOut {
+                number,
+                why: String::new(),
+                call: None,
+            }]));
+        }
+        (1, Some(_)) => ListChange::Delete,
+        (draw @ 2..=6, Some(_)) => ListChange::Set(ListSettings {
+            is_paused: Some(draw < 4),
+            ..ListSettings::default()
+        }),
+        (7..=10, Some(_)) => ListChange::Recycle(RecycleFilter {
+            results: ["answered", "busy", "no_answer", "machine", "cancelled"]
+                .map(str::to_owned)
+                .to_vec(),
+            ..RecycleFilter::default()
+        }),
+        _ => return Some(import(world, campaign, person)),
+    };
+    Some(TaskChange::ChangeList {
+        campaign: campaign.into(),
+        list: list?.id,
+        change,
+    })
+}
+
+fn import(world: &mut World, campaign: &str, person: u64) -> TaskChange {
+    let first = world.chance.within(0, PHONES - 1);
+    let mut numbers = (0..PHONES).filter_map(|n| number(person, (first + n) % PHONES));
+    let mut new = NewLead::from(NewTask {
+        campaign: campaign.into(),
+        customer: None,
+        number: numbers.next(),
+        due: None,
+        case: None,
+        agent: None,
+        why: String::new(),
+        data: Default::default(),
+    });
+    new.lead.alternates = numbers.collect();
+    new.lead.is_priority = world.chance.once_in(200);
+    TaskChange::Import(LeadBatch {
+        recycle: world.chance.once_in(300),
+        ..LeadBatch::new(campaign.into(), list_of(person), vec![new])
+    })
+}
+
+impl World {
+    /// Judges the calls to leads that an entry has begun or ended.
+    pub fn check_lead_calls(&mut self, records: &[CdrRow], state: &State) {
+        for record in records {
+            if let Some(why) = self.judge_lead_call(record) {
+                self.broken(
+                    "forbidden-call",
+                    format!("{} dials {} {why}", record.call, record.to),
+                );
+            }
+        }
+        let outage = state.trunk_outage(&(tenant(), "out".into()));
+        if outage.is_some_and(|open| open.run_status.is_some()) {
+            self.books.leads.invalid.clear();
+        }
+        let paused = state
+            .lead_lists
+            .values()
+            .filter(|list| list.is_paused)
+            .map(|list| (list.id, list.revision));
+        let was_paused = std::mem::replace(&mut self.books.leads.paused, paused.collect());
+        let mut people = BTreeSet::new();
+        for call in state.calls.values().filter(|call| !call.recorded) {
+            let Some((task, person)) = call.task.as_ref().and_then(with_person) else {
+                continue;
+            };
+            let list = state.list_named(&tenant(), &task.campaign, list_of(person));
+            if call.id.index() == state.meta.index
+                && list.is_some_and(|list| was_paused.contains(&(list.id, list.revision)))
+            {
+                self.broken(
+                    "forbidden-call",
+                    format!("{} is for a paused list", call.id),
+                );
+            }
+            if !people.insert(person) {
+                self.broken(
+                    "forbidden-call",
+                    format!("{} is a second call to person {person}", call.id),
+                );
+            }
+        }
+    }
+
+    fn judge_lead_call(&mut self, record: &CdrRow) -> Option<&'static str> {
+        let (task, person) = with_person(record.task.as_ref()?)?;
+        let legs = record.legs.iter().filter(|leg| is_outside(leg));
+        let dialled_at = legs.map(|leg| leg.started_at).min()?;
+        if !self.books.leads.judged.insert(record.call) {
+            return None;
+        }
+        self.count("calls to listed leads");
+        let books = &mut self.books;
+        let attempts = books.leads.attempts.entry(person).or_default();
+        *attempts += u32::from(!is_refundable(record));
+        let mut opt_outs =
+            (0..PHONES).filter_map(|phone| books.opted_out.get(&number(person, phone)?));
+        if opt_outs.any(|since| *since < dialled_at) {
+            Some("whose owner has opted out")
+        } else if *attempts > WEEKLY_CAP {
+            Some("beyond the weekly cap")
+        } else if record.cause.status == 404 && !books.leads.invalid.insert((task.id, task.number))
+        {
+            Some("which is known to be invalid")
+        } else {
+            None
+        }
+    }
+}
+
+fn with_person(task: &CallTask) -> Option<(&CallTask, u64)> {
+    let digits = suffix(&task.number.to_string())?;
+    CAMPAIGNS
+        .contains(&task.campaign.as_str())
+        .then_some((task, digits / 10))
+}
+
+fn suffix(number: &str) -> Option<u64> {
+    number.split_once(PREFIX)?.1.parse().ok()
+}
+
+fn number(person: u64, phone: u64) -> Option<E164> {
+    E164::from_digits(&format!("{PREFIX}{person:06}{phone}"))
+}
+
+fn list_of(person: u64) -> &'static str {
+    if person.is_multiple_of(2) {
+        "even"
+    } else {
+        "odd"
+    }
+}
