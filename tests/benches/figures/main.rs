@@ -13,6 +13,7 @@ mod gap;
 mod idle;
 mod import;
 mod jobs;
+mod leads;
 mod pacing;
 mod queue;
 mod rehearse;
@@ -34,7 +35,7 @@ const CALL_RATE: u32 = 50;
 /// A name for `ONLY`, and the function that appends its section.
 type Part = (&'static str, fn(&mut String));
 
-const PARTS: [Part; 17] = [
+const PARTS: [Part; 18] = [
     ("compare", compare::measure),
     ("centre", centre::measure),
     ("chat", chat::measure),
@@ -46,6 +47,7 @@ const PARTS: [Part; 17] = [
     ("backup", backup::measure),
     ("jobs", jobs::measure),
     ("clients", clients::measure),
+    ("leads", leads::measure),
     ("pacing", pacing::measure),
     ("rehearse", rehearse::measure),
     ("media", media),
@@ -93,7 +95,18 @@ fn main() {
     }
     // The page holds one complete run of one commit.
     let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
-    if only.is_empty() && !["SCALE", "ROUNDS", "FROM"].into_iter().any(is_set) {
+    if only.is_empty()
+        && ![
+            "SCALE",
+            "ROUNDS",
+            "LEADS_SMALL",
+            "LEADS_LARGE",
+            "DIALS",
+            "FROM",
+        ]
+        .into_iter()
+        .any(is_set)
+    {
         let text = format!("{}\n", text.trim_end());
         std::fs::write(repository().join(DOCUMENT), text).expect("the repository is writable");
         println!("written to {DOCUMENT}");

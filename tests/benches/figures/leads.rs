@@ -1,0 +1,141 @@
+//! CPU per dial and node memory with a small and a large lead list. `LEADS_SMALL`, `LEADS_LARGE` and `DIALS` set the sizes.
+
+use std::fmt::Write as _;
+use std::net::SocketAddr;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use strowger_tests::cluster::Cluster;
+use strowger_tests::sipp::Sipp;
+use strowger_tests::usage::resident_kib;
+
+use crate::compare::asked;
+
+/// The node is idle once it uses less than [`IDLE_CPU_MS`] in this time.
+const IDLE_WINDOW: Duration = Duration::from_secs(5);
+const IDLE_CPU_MS: f64 = 150.0;
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(1_800);
+
+/// Measures and writes the section.
+pub fn measure(text: &mut String) {
+    let dials = asked("DIALS", 2_000.0) as u32;
+    let sizes = [asked("LEADS_SMALL", 1e4), asked("LEADS_LARGE", 1e6)].map(|leads| leads as u32);
+    assert!(
+        dials > 0 && sizes.iter().all(|leads| *leads >= 2 * dials),
+        "each list needs twice as many leads as DIALS"
+    );
+    let _ = writeln!(
+        text,
+        "## Lead lists\n\nA single node imports leads with six columns and two numbers, in no particular order. Once it \
+         is idle, an IVR campaign with a weekly cap dials SIPp at 20 calls per second, and hangs up on each answer. CPU \
+         is measured over {dials} dials after a warm-up, and memory is the highest resident size during them. The node \
+         is not restarted after the import.\n\n\
+         | Leads | Import, s | Until idle, s | CPU per dial, ms | Memory, MB |\n|---|---|---|---|---|"
+    );
+    let [small, large] = sizes.map(|leads| run(text, leads, dials));
+    let _ = writeln!(
+        text,
+        "\nWith the larger list, a dial takes {:.2} times the CPU, and the node needs {:.0} MB more.\n",
+        large.0 / small.0,
+        large.1 - small.1
+    );
+}
+
+/// Returns the CPU per dial in ms, and the memory in MB.
+fn run(text: &mut String, leads: u32, dials: u32) -> (f64, f64) {
+    let cluster = Cluster::single("lead_figures.toml");
+    let file = cluster.dir().join("leads.csv");
+    std::fs::write(&file, lead_file(leads)).expect("a temporary directory");
+    command(&cluster, &["campaign", "pause", "offer"]);
+    let began = Instant::now();
+    command(
+        &cluster,
+        &["list", "import", "offer", &file.to_string_lossy()],
+    );
+    let import_s = began.elapsed().as_secs_f64();
+    wait_until_idle(&cluster);
+    let idle_s = began.elapsed().as_secs_f64();
+    assert_eq!(count(&cluster, "all"), leads);
+
+    let timeout = Duration::from_secs(u64::from(60 + dials));
+    let _carrier = Sipp::new("carrier", SocketAddr::from(([127, 0, 0, 52], 5_070)))
+        .calls(leads, 10)
+        .timeout(timeout)
+        .start();
+    command(&cluster, &["campaign", "resume", "offer"]);
+    let deadline = Instant::now() + timeout;
+    let (first, _) = dial_until(&cluster, dials / 10, deadline);
+    let cpu_before = cluster.cpu_ms();
+    let (last, memory_mb) = dial_until(&cluster, first + dials, deadline);
+    let per_dial = (cluster.cpu_ms() - cpu_before) / f64::from(last - first);
+    assert_eq!(count(&cluster, "again"), 0, "some calls failed");
+    let _ = writeln!(
+        text,
+        "| {leads} | {import_s:.0} | {idle_s:.0} | {per_dial:.2} | {memory_mb:.0} |"
+    );
+    (per_dial, memory_mb)
+}
+
+fn lead_file(leads: u32) -> String {
+    let mut csv = "vendor_lead_code,first_name,last_name,phone_number,alt_phone,city\n".to_owned();
+    for row in 0..u64::from(leads) {
+        let n = row * 7_654_321 % 10_000_000;
+        let _ = writeln!(
+            csv,
+            "L{n},Anna{},Meyer{},+49171{n:07},+49172{n:07},Berlin",
+            n % 997,
+            n % 9_973
+        );
+    }
+    csv
+}
+
+/// Compaction and indexing belong to the import, not to the dials.
+fn wait_until_idle(cluster: &Cluster) {
+    let began = Instant::now();
+    loop {
+        let before = cluster.cpu_ms();
+        sleep(IDLE_WINDOW);
+        if cluster.cpu_ms() - before < IDLE_CPU_MS {
+            return;
+        }
+        assert!(
+            began.elapsed() < SETTLE_TIMEOUT,
+            "the node stays busy after the import"
+        );
+    }
+}
+
+/// Returns the completed leads, and the peak memory meanwhile in MB.
+fn dial_until(cluster: &Cluster, target: u32, deadline: Instant) -> (u32, f64) {
+    let mut peak_mb = 0_f64;
+    loop {
+        sleep(Duration::from_secs(1));
+        peak_mb = peak_mb.max(resident_kib(cluster.pid(1)) * 1_024.0 / 1e6);
+        let done = count(cluster, "done");
+        if done >= target {
+            return (done, peak_mb);
+        }
+        assert!(
+            Instant::now() < deadline,
+            "only {done} of {target} leads were completed"
+        );
+    }
+}
+
+fn count(cluster: &Cluster, field: &str) -> u32 {
+    let campaign = cluster
+        .api(1)
+        .get("/v1/campaigns/offer")
+        .expect("the node responds")
+        .json;
+    campaign[field]
+        .as_u64()
+        .and_then(|count| count.try_into().ok())
+        .expect("a count")
+}
+
+fn command(cluster: &Cluster, arguments: &[&str]) {
+    let (code, _, error) = cluster.command(arguments);
+    assert_eq!(code, 0, "{arguments:?}: {error}");
+}
