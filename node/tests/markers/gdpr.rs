@@ -56,6 +56,9 @@ async fn every_table_holds_what_it_declares() {
             (PersonalData::None, None) | (_, Some(_)) => {}
             // A row of IDs or hashes has no room for a marker, but leads to a planted parent.
             (PersonalData::Derived, None) if has_client => {}
+            // These hashes span clients and outlive their tasks, so they have no parent.
+            (PersonalData::Derived, None)
+                if table == Table::AttemptLog && rows().next().is_some() => {}
             (_, None)
                 if rows().any(|row| declared.belongs_to(&traces, &row.context(), row.value)) => {}
             (_, None) => faults.push(format!("{table:?} has no marked row: extend plant.txt")),

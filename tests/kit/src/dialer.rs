@@ -46,6 +46,7 @@ enum Event {
 
 pub struct Simulation {
     world: World,
+    campaigns: Vec<CampaignName>,
     agents: u32,
     random: u64,
     events: BTreeSet<(u64, CallId, LegId, Event)>,
@@ -66,6 +67,16 @@ pub struct Simulation {
 
 impl Simulation {
     pub fn new(agents: u32, limit_percent: u32, seed: u64) -> Self {
+        Self::with_second_campaign(agents, limit_percent, seed, None)
+    }
+
+    /// `second` is the mode and weight of another campaign on the same agents.
+    pub fn with_second_campaign(
+        agents: u32,
+        limit_percent: u32,
+        seed: u64,
+        second: Option<(DiallingMode, u32)>,
+    ) -> Self {
         let mut site = site();
         site.agents.clear();
         for n in 0..agents {
@@ -93,7 +104,19 @@ impl Simulation {
             ..CampaignSpec::default()
         };
         spec.dialer.abandon_max_percent = limit_percent;
+        if let Some((pace, weight)) = second {
+            site.records.campaigns.insert(
+                "second".into(),
+                CampaignSpec {
+                    pace,
+                    weight: Some(weight),
+                    place: 1,
+                    ..spec.clone()
+                },
+            );
+        }
         site.records.campaigns.insert(campaign().1, spec);
+        let campaigns = site.records.campaigns.keys().cloned().collect();
         site.hours.insert("always".into(), HoursSpec::default());
         let until = TimeMs(BEGIN + 60 * DAY_MS);
         let mut world = World::new();
@@ -112,6 +135,7 @@ impl Simulation {
         assert_eq!(reply, Reply::Site { version: 2 });
         Self {
             world,
+            campaigns,
             agents,
             random: seed,
             events: BTreeSet::new(),
@@ -177,6 +201,12 @@ impl Simulation {
         100.0 * busy as f64 / ((now - BEGIN) * u64::from(self.agents)) as f64
     }
 
+    /// Today's dials of each campaign.
+    pub fn dials(&self) -> Vec<u32> {
+        self.world
+            .state(|state| state.campaigns.values().map(|row| row.calls).collect())
+    }
+
     /// Answered and abandoned calls, as callees experienced them.
     pub fn calls(&self) -> (u32, u32) {
         let [first, second] = self.periods;
@@ -225,17 +255,29 @@ impl Simulation {
     }
 
     fn pace(&mut self) {
-        let key = campaign();
-        if self.world.state(|state| {
-            state
-                .campaigns
-                .get(&key)
-                .is_none_or(|row| row.counts.due < 100)
-        }) {
-            self.add_leads();
+        let keys: Vec<_> = self
+            .campaigns
+            .iter()
+            .map(|name| (tenant(), name.clone()))
+            .collect();
+        for key in &keys {
+            if self.world.state(|state| {
+                state
+                    .campaigns
+                    .get(key)
+                    .is_none_or(|row| row.counts.due < 100)
+            }) {
+                self.add_leads(&key.1);
+            }
         }
+        for key in &keys {
+            self.pace_campaign(key);
+        }
+    }
+
+    fn pace_campaign(&mut self, key: &TenantKey<CampaignName>) {
         let now = TimeMs(self.world.now);
-        if let Some(mut pace) = self.world.state(|state| state.plan_pace(&key, now)) {
+        if let Some(mut pace) = self.world.state(|state| state.plan_pace(key, now)) {
             if self.is_greedy {
                 pace.surplus = usize::MAX;
             }
@@ -243,9 +285,9 @@ impl Simulation {
         }
     }
 
-    fn add_leads(&mut self) {
+    fn add_leads(&mut self, name: &CampaignName) {
         let lead = |n: u64| NewTask {
-            campaign: campaign().1,
+            campaign: name.clone(),
             customer: None,
             number: format!("+86138{n:08}").parse().ok(),
             due: None,
@@ -257,7 +299,7 @@ impl Simulation {
         let tasks = (self.leads..).take(TASKS_PER_COMMAND).map(lead).collect();
         self.leads += TASKS_PER_COMMAND as u64;
         self.propose(TaskChange::List(TaskBatch {
-            campaign: campaign().1,
+            campaign: name.clone(),
             tasks,
             round: None,
             skip_reached: false,

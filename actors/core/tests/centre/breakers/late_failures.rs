@@ -1,5 +1,8 @@
 //! Failures after ringing or a bot's greeting, and outages that look like callee results.
 
+use strowger_core::outbound::dial_result::DialResult;
+use strowger_core::site::Retry;
+
 use strowger_core::breaker::CallProvider;
 use strowger_core::breaker::dial::CarrierResponse::{Final, Progress, Ringing};
 
@@ -125,6 +128,8 @@ fn dead_numbers_between_ringing_calls_are_no_run_in_either_pass() {
     for cause in [Cause::from_status(404), NO_ROUTE] {
         let mut dialer = Dialer::with_campaign(DiallingMode::Agentless, 50, |site, spec| {
             (spec.attempts, spec.calls_per_customer, spec.content.lines) = (2, 2, 50);
+            spec.redial
+                .insert(DialResult::InvalidNumber, Retry::Again(PAUSE_MS));
             site.trunks
                 .get_mut(&TrunkName::from("out"))
                 .expect("a trunk")
