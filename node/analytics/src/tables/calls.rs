@@ -93,6 +93,8 @@ contact_table! {
         lead_id: Text = cdr.task.as_ref().map(|task| task.id),
         /// The result of that attempt, as in `lead_attempts.result`.
         dial_result: Text = cdr.counted_dial_result().map(|result| result.as_str()),
+        /// Its trunk legs to the lead, as billed. Trunk failover adds one.
+        dials: Integer = cdr.dials(),
         /// For a callback, the call in which it was requested.
         callback_of: Text = cdr.callback,
         /// The call in which a party continued, as after an attended transfer.

@@ -18,6 +18,8 @@ mod projector;
 mod queue_visits;
 mod reviews;
 mod site;
+#[cfg(test)]
+mod tests;
 mod value;
 
 use strowger_core::ports::Table;
