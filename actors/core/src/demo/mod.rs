@@ -9,8 +9,13 @@ use std::num::NonZeroU16;
 
 use serde::{Deserialize, Serialize};
 
+use crate::acd::wait_reason::WaitReason;
 use crate::call::cdr::CdrRow;
-use crate::ids::{AgentId, CallId, QueueName, RecordingId};
+use crate::call::data::Variables;
+use crate::call::hangup_prompt::HangupPrompt;
+use crate::crm::CaseContent;
+use crate::ids::{AgentId, CallId, CampaignName, CustomerId, QueueName, RecordingId};
+use crate::number::E164;
 use crate::quality::{ReviewAction, ReviewRequest};
 use crate::time::TimeMs;
 use crate::transcript::Utterance;
@@ -36,6 +41,12 @@ pub struct SyntheticDay {
     pub staffing: Vec<(AgentId, TimeMs, Option<u32>)>,
     /// The history is complete, so targets are checked again.
     pub is_last: bool,
+    /// Closed cases, with the times of opening and closing.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub cases: Vec<(CaseContent, TimeMs, TimeMs)>,
+    /// Finished campaign leads.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub leads: Vec<SyntheticLead>,
 }
 
 /// A call that never took place.
@@ -67,6 +78,43 @@ pub struct SyntheticCall {
     pub transcript: Vec<Utterance>,
     /// Its review, and the actions on it by author.
     pub review: Option<(ReviewRequest, Vec<(String, ReviewAction)>)>,
+    /// What the standard reports read.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub details: Option<SyntheticDetails>,
+}
+
+/// The business data of a synthetic call.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SyntheticDetails {
+    /// The customer.
+    pub customer: Option<CustomerId>,
+    /// The agent's outcome.
+    pub outcome: Option<String>,
+    /// The survey answers.
+    pub answers: Variables,
+    /// The call data.
+    pub data: Variables,
+    /// Why the caller waited.
+    pub wait_reason: Option<WaitReason>,
+    /// The agent missed a first offer.
+    pub was_missed: bool,
+    /// What the caller was hearing at an abandon.
+    pub hangup_prompt: Option<HangupPrompt>,
+}
+
+/// A finished lead. Its calls have no CDRs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SyntheticLead {
+    /// The campaign.
+    pub campaign: CampaignName,
+    /// The number.
+    pub number: E164,
+    /// When it was added.
+    pub at: TimeMs,
+    /// The time and agent of each attempt, and the outcome if it was answered.
+    pub attempts: Vec<(TimeMs, AgentId, Option<String>)>,
+    /// It converted.
+    pub is_converted: bool,
 }
 
 impl SyntheticCall {

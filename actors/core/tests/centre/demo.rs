@@ -26,12 +26,15 @@ fn synthetic_history_loads_once_and_only_into_the_demo() {
         training: None,
         transcript: Vec::new(),
         review: None,
+        details: None,
     };
     let load = Command::SyntheticDay(Box::new(SyntheticDay {
         queue: "support".into(),
         calls: vec![call],
         staffing: vec![("amy".into(), at, Some(60_000))],
         is_last: true,
+        cases: Vec::new(),
+        leads: Vec::new(),
     }));
     for (domain, cdrs) in [("example.org", 0), (DOMAIN, 1)] {
         let mut world = World::with_site(Site {

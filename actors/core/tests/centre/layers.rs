@@ -311,6 +311,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "crm/rules/commands",
             "crm/rules/import_dnc",
             "crm/rules/undo",
+            "demo/rules/business",
             "demo/rules/history",
             "emergency/rules/survivability",
             "operations/rules/job_sweep",

@@ -26,6 +26,8 @@ pub(super) const ANNA: &str = "1234";
 const PEOPLE: usize = 118;
 /// Id of the first of them.
 const FIRST_ID: usize = 3_001;
+/// Anonymous sales, and as many repairs: two a day for six weeks.
+const COUNTER_TRADE: i64 = 84;
 const SEED: u64 = 1_889;
 
 /// Customers whose orders are looked up in the menus: id, name, the day on which the order was sent, and its price.
@@ -35,7 +37,7 @@ const ORDERED: [(&str, &str, &str, &str); 2] = [
 ];
 
 /// Cities with their regions, and with the beginnings of the free numbers there. Three digits follow.
-const CITIES: [(&str, &str, &str); 5] = [
+pub(super) const CITIES: [(&str, &str, &str); 5] = [
     ("Berlin", "east", "+493023125"),
     ("Hamburg", "north", "+494066969"),
     ("Köln", "west", "+492214710"),
@@ -89,12 +91,13 @@ pub(super) struct Product {
     pub id: &'static str,
     model: &'static str,
     warranty_months: u32,
-    price: u32,
+    /// Its list price.
+    pub price: u32,
     /// The words of customers when it is broken.
     pub faults: [&'static str; 3],
 }
 
-static PRODUCTS: [Product; 6] = [
+pub(super) static PRODUCTS: [Product; 6] = [
     Product {
         id: "WM-7",
         model: "Washing machine 7",
@@ -196,7 +199,40 @@ impl Company {
                 company.sell(&id, product, (today, days), &mut dice);
             }
         }
+        company.add_counter_trade(today, &mut dice);
         company
+    }
+
+    /// Adds the dealers' and stations' recent business with people who are not in the CRM.
+    fn add_counter_trade(&mut self, today: Date, dice: &mut SmallRng) {
+        for number in 0..COUNTER_TRADE {
+            let product = &PRODUCTS[dice.random_range(0..PRODUCTS.len())];
+            let (date, price) = (before(today, number / 2), product.price.to_string());
+            let dealer = format!("D{}", dice.random_range(1..=3_u32));
+            let sale = [
+                ("product", product.id),
+                ("date", date.as_str()),
+                ("dealer", dealer.as_str()),
+                ("price", price.as_str()),
+            ];
+            self.purchases
+                .push(record(format!("P{}", 5_001 + number), None, &sale));
+            let station = format!("S{}", dice.random_range(1..=4_u32));
+            let cost = dice.random_range(45..240_u32).to_string();
+            let repair = [
+                ("date", date.as_str()),
+                ("fault", product.faults[0]),
+                ("station", station.as_str()),
+                (
+                    "under_warranty",
+                    if dice.random_bool(0.6) { "yes" } else { "no" },
+                ),
+                ("cost", cost.as_str()),
+                ("state", "returned"),
+            ];
+            self.repairs
+                .push(record(format!("R{}", 501 + number), None, &repair));
+        }
     }
 
     /// Adds a customer. Of some the city is not known yet, so that agents have something to ask.
@@ -305,6 +341,15 @@ impl Company {
         customer.numbers.first().cloned()
     }
 
+    /// The id of the customer with this number.
+    pub(super) fn customer_at(&self, number: &str) -> Option<&str> {
+        let customer = self
+            .customers
+            .iter()
+            .find(|one| one.numbers.iter().any(|own| own == number))?;
+        Some(&customer.id)
+    }
+
     /// A product that a customer has bought.
     pub(super) fn product_of(&self, customer: &str) -> &'static Product {
         self.owned.get(customer).copied().unwrap_or(&PRODUCTS[0])
@@ -326,11 +371,16 @@ impl Company {
             let fields = [("name", name), ("city", city), ("phone", phone.as_str())];
             record(id.to_owned(), None, &fields)
         };
-        let dealers = [
+        let mut dealers = [
             place("D1", "Elektro Nord", 1),
             place("D2", "Haus und Herd", 0),
             place("D3", "Wärme Süd", 4),
         ];
+        for (dealer, percent) in dealers.iter_mut().zip(["5", "6", "4.5"]) {
+            dealer
+                .fields
+                .insert("commission_percent".to_owned(), percent.to_owned());
+        }
         let stations = [
             place("S1", "Service Hamburg", 1),
             place("S2", "Service Berlin", 0),

@@ -18,6 +18,7 @@ use strowger_core::site::Site;
 use strowger_core::statistics::tally::QUARTER_MS;
 use strowger_core::time::TimeMs;
 
+use super::business::Business;
 use super::company::Company;
 use super::http::{DemoClient, DemoClientError};
 use super::reviews::{self, Dialogue};
@@ -25,7 +26,7 @@ use crate::limits::REQUEST_TIMEOUT;
 
 /// Enough for a forecast's backtest.
 const DAYS: i32 = 42;
-/// Shifts are imported for so many days before and after today.
+/// Shifts are imported for the history, and for so many days ahead.
 const SHIFT_DAYS: i32 = 7;
 const HOUR_MS: u64 = 3_600_000;
 /// Mean calls per hour from 08:00.
@@ -57,11 +58,9 @@ pub(super) async fn load(api: &DemoClient, site: &Site) -> Result<(), DemoClient
         return Ok(());
     }
     let now = Timestamp::now().to_zoned(TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC));
-    let (callers, dialogue, mut number) = (
-        Company::generate().numbers(),
-        Dialogue::new(),
-        NonZeroU16::MIN,
-    );
+    let company = Company::generate();
+    let mut business = Business::new(&company);
+    let (callers, dialogue, mut number) = (company.numbers(), Dialogue::new(), NonZeroU16::MIN);
     for offset in -DAYS..0 {
         let Some((opens, volume)) = opening(&now, offset) else {
             continue;
@@ -95,11 +94,16 @@ pub(super) async fn load(api: &DemoClient, site: &Site) -> Result<(), DemoClient
             (call.number, number) = (number, number.saturating_add(1));
         }
         reviews::add(&mut rng, &mut calls);
+        for call in &mut calls {
+            business.describe(call);
+        }
         let day = SyntheticDay {
             queue: "main".into(),
             staffing: staffing(&shifts, &calls),
             calls,
             is_last,
+            cases: business.cases(TimeMs(opens)),
+            leads: business.leads(TimeMs(opens)),
         };
         let body =
             json!({ "day": day, "audio": if is_last { dialogue.audio.as_str() } else { "" } });
@@ -157,7 +161,7 @@ fn roster(now: &Zoned) -> Vec<Value> {
     let mut rows: Vec<Value> = SHIFTS
         .map(|(agent, ..)| row(agent, start..start + 7 * HOUR_MS, None))
         .into();
-    let days = (-SHIFT_DAYS..0)
+    let days = (-DAYS..0)
         .chain(1..=SHIFT_DAYS)
         .filter_map(|offset| opening(now, offset));
     for Shift { agent, work, lunch } in days.flat_map(|(opens, _)| shifts(opens)) {
@@ -192,6 +196,7 @@ fn arrivals(rng: &mut StdRng, opens: u64, volume: u64, callers: &[String]) -> Ve
                 training: None,
                 transcript: Vec::new(),
                 review: None,
+                details: None,
             });
         }
     }

@@ -19,6 +19,7 @@
 //! | `chat` | the same agents in web chat |
 //! | `screen` | what is printed, and the console |
 
+mod business;
 mod chat;
 mod clerk;
 mod company;
@@ -173,7 +174,13 @@ async fn play(
     }
     screen::print(&ready_line(folder, &exchange.urls(), &sip))?;
     screen::print_note(&files_text(folder));
-    history.into_iter().for_each(screen::print_note);
+    if let Some(history) = history {
+        screen::print_note(history);
+        screen::print_note(&format!(
+            "reports      {}/reports?period=30d",
+            exchange.first_api().url()
+        ));
+    }
     for chat in site
         .read
         .site

@@ -21,12 +21,13 @@ use super::http::{DemoClient, DemoClientError};
 use super::{company, reviews};
 use crate::limits;
 
-/// The sample, with the template for companies that sell appliances: what is kept about customers, and what they are
-/// worth.
+/// The sample, with the CRM template for appliance makers and the standard reports.
 const SAMPLE: &str = concat!(
     include_str!("../../../demo/site.toml"),
     "\n",
-    include_str!("../../../../docs/appliances.toml")
+    include_str!("../../../../docs/appliances.toml"),
+    "\n",
+    include_str!("../../../../docs/reports.toml")
 );
 const SAMPLE_SOUNDS: [(&str, &[u8]); 11] = [
     ("hello.wav", include_bytes!("../../../demo/hello.wav")),

@@ -1,6 +1,7 @@
 //! Stores synthetic calls with their statistics, recordings and reviews. They reach no timeline or external CRM.
 
 use crate::call::cdr::{CdrRow, read_cdr};
+use crate::call::hangup_prompt::HangupPrompt;
 use crate::call::{Cause, Disposition};
 use crate::crm::Direction;
 use crate::demo::{DOMAIN, SyntheticCall, SyntheticDay};
@@ -36,6 +37,19 @@ impl State {
             call.ended_at() > self.meta.now || read_cdr(&*rows, call.call_id()).is_some()
         }) {
             return refuse("these calls are loaded already, or end in the future");
+        }
+        if let Some(lead) = day
+            .leads
+            .iter()
+            .find(|lead| site.campaign(&lead.campaign).is_none())
+        {
+            return Reply::Refused(Rejection::NotFound(format!("campaign {}", lead.campaign)));
+        }
+        for case in day.cases {
+            self.load_synthetic_case(rows, (&site.tenant, &day.queue), case);
+        }
+        for lead in day.leads {
+            self.load_synthetic_lead(rows, &site.tenant, lead);
         }
         for (agent, at, busy_ms) in day.staffing {
             let busy = u64::from(busy_ms.unwrap_or(0)).min(QUARTER_MS);
@@ -89,6 +103,17 @@ impl State {
                 );
                 (cdr.disposition, cdr.cause) = (Disposition::Answered, Cause::NORMAL);
             }
+        }
+        if let Some(details) = call.details.clone() {
+            let canary = call
+                .canary
+                .as_ref()
+                .and_then(|(name, _)| site.canaries.get(name));
+            cdr.hangup_prompt = canary
+                .filter(|_| cdr.queue.is_none())
+                .map(|spec| HangupPrompt::Ivr(spec.candidate.clone(), 0));
+            details.add_to(&mut cdr);
+            self.count_outcome(&cdr, &[]);
         }
         for one in &cdr.counted {
             for subject in one

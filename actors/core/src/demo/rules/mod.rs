@@ -1,3 +1,4 @@
 //! The demo's history: the rules that `apply` runs.
 
+pub(crate) mod business;
 pub(crate) mod history;
