@@ -1,4 +1,4 @@
-//! Targets and canaries on the demo's synthetic history, and a canary with real calls across a failover.
+//! Targets, canaries and reports on the demo's synthetic history, and a canary with real calls across a failover.
 
 use std::net::IpAddr;
 use std::sync::mpsc::Receiver;
@@ -91,7 +91,22 @@ fn breaches_lead_to_their_calls_and_a_canary_rolls_back_across_a_failover() {
     assert_eq!(list(&cluster, "canary calls ask-number").len(), 2);
     run(&cluster, "canary set ask-number percent=100");
     hang_up_in_ivr(&cluster, &phone, "ask-number was rolled back");
+    await_output(
+        &cluster,
+        "report run abandonment-by-prompt --period 2d",
+        "flow:hotline-v2 step 1",
+    );
+    every_standard_report_has_rows(&cluster);
     assert_eq!(cluster.panics(), Vec::<Value>::new());
+}
+
+fn every_standard_report_has_rows(cluster: &Cluster) {
+    let reports = list(cluster, "report saved");
+    assert!(reports.len() > 10, "{reports:?}");
+    for report in &reports {
+        let line = format!("report run {} --period 30d", text(report, "name"));
+        assert!(!list(cluster, &line).is_empty(), "{line}");
+    }
 }
 
 fn results_match_statistics_and_calls(cluster: &Cluster) {
