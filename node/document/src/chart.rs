@@ -1,4 +1,4 @@
-//! Interval charts as inline SVG: stacked bars and lines over one axis that starts at zero.
+//! Charts as inline SVG: bars and lines over one axis that includes zero.
 
 use serde::{Serialize, Serializer};
 
@@ -11,12 +11,16 @@ const HEIGHT: f64 = 200.0;
 const STEPS: u8 = 4;
 /// Labels that fit on the horizontal axis.
 const LABELS_MAX: usize = 12;
+/// The mean width of a Latin letter in a label.
+const LETTER_WIDTH: f64 = 6.5;
 
 /// How a series is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mark {
     /// Bars, stacked on those of earlier series.
     Bar,
+    /// Bars, beside those of other series.
+    GroupedBar,
     /// A line with a dot for each value.
     Line,
     /// A dashed line, for a goal or a limit.
@@ -60,14 +64,14 @@ pub struct Series {
 }
 
 impl Series {
-    /// A series. Missing, negative and non-finite values leave a gap.
+    /// A series. Missing and non-finite values leave a gap.
     pub fn new(
         name: &str,
         mark: Mark,
         colour: Colour,
         values: impl IntoIterator<Item = Option<f64>>,
     ) -> Self {
-        let valid = |value: Option<f64>| value.filter(|value| value.is_finite() && *value >= 0.0);
+        let valid = |value: Option<f64>| value.filter(|value| value.is_finite());
         Self {
             name: name.to_owned(),
             mark,
@@ -114,7 +118,7 @@ impl Chart {
         let mut html = format!("<figure><figcaption><strong>{title}</strong>");
         for series in &self.series {
             let border = match series.mark {
-                Mark::Bar => "10px solid",
+                Mark::Bar | Mark::GroupedBar => "10px solid",
                 Mark::Line => "2px solid",
                 Mark::Dashed => "2px dashed",
             };
@@ -124,11 +128,15 @@ impl Chart {
         html += &format!(
             r#"</figcaption><svg viewBox="0 0 1100 240" role="img" aria-label="{title}">"#
         );
-        let top = self.top();
-        html += &self.axes(top);
-        html += &self.bars(top);
-        for series in self.series.iter().filter(|series| series.mark != Mark::Bar) {
-            html += &self.line(series, top);
+        let axis = self.axis();
+        html += &self.axes(axis);
+        html += &self.bars(axis);
+        for series in self
+            .series
+            .iter()
+            .filter(|series| matches!(series.mark, Mark::Line | Mark::Dashed))
+        {
+            html += &self.line(series, axis);
         }
         html += &self.tooltips();
         html + "</svg></figure>"
@@ -138,33 +146,49 @@ impl Chart {
         self.series.iter().filter(|series| series.mark == Mark::Bar)
     }
 
-    /// The top of the axis: the lowest one with round, whole steps that covers all values.
-    fn top(&self) -> f64 {
+    /// The shortest axis with round, whole steps that covers all values.
+    fn axis(&self) -> Axis {
         if self.is_percent {
-            return 100.0;
+            return Axis {
+                low: 0.0,
+                high: 100.0,
+            };
         }
+        let (below, above) = (self.extent(-1.0), self.extent(1.0));
+        // Zero is a grid line, so values on both sides may need one more step.
+        let count = STEPS - u8::from(below > 0.0 && above > 0.0);
+        let least = ((below + above) / f64::from(count)).max(1.0);
+        let magnitude = 10_f64.powf(least.log10().floor());
+        let steps = [1.0, 1.5, 2.0, 2.5, 3.0, 4.0, 5.0, 8.0, 10.0]
+            .map(|factor| (factor * magnitude).ceil());
+        let step = steps
+            .into_iter()
+            .find(|step| *step >= least)
+            .unwrap_or(least);
+        let low = -(below / step).ceil() * step;
+        Axis {
+            low,
+            high: low + step * f64::from(STEPS),
+        }
+    }
+
+    /// The greatest distance from zero in the direction of `sign`.
+    fn extent(&self, sign: f64) -> f64 {
+        let distance = |value: f64| (value * sign).max(0.0);
         let stack = |index| {
             self.stacked()
                 .filter_map(|series| series.at(index))
+                .map(distance)
                 .sum::<f64>()
         };
         let values = self
             .series
             .iter()
             .flat_map(|series| series.values.iter().flatten().copied());
-        let peak = (0..self.labels.len())
+        (0..self.labels.len())
             .map(stack)
-            .chain(values)
-            .fold(0.0, f64::max);
-        let least = (peak / f64::from(STEPS)).max(1.0);
-        let magnitude = 10_f64.powf(least.log10().floor());
-        let steps = [1.0, 1.5, 2.0, 2.5, 3.0, 4.0, 5.0, 8.0, 10.0]
-            .map(|factor| (factor * magnitude).ceil());
-        steps
-            .into_iter()
-            .find(|step| *step >= least)
-            .unwrap_or(least)
-            * f64::from(STEPS)
+            .chain(values.map(distance))
+            .fold(0.0, f64::max)
     }
 
     fn unit(&self) -> &'static str {
@@ -179,11 +203,11 @@ impl Chart {
         LEFT + self.slot() * (index as f64 + 0.5)
     }
 
-    fn axes(&self, top: f64) -> String {
+    fn axes(&self, axis: Axis) -> String {
         let (mut svg, unit) = (String::new(), self.unit());
         for step in 0..=STEPS {
-            let value = top / f64::from(STEPS) * f64::from(step);
-            let y = y_of(value, top);
+            let value = axis.low + (axis.high - axis.low) / f64::from(STEPS) * f64::from(step);
+            let y = axis.y(value);
             svg += &format!(r#"<path class="grid" d="M{LEFT} {y:.1}h{WIDTH}"/>"#);
             svg += &format!(
                 r#"<text x="{LEFT}" y="{y:.1}" dx="-8" dy="4" text-anchor="end">{value}{unit}</text>"#
@@ -191,7 +215,10 @@ impl Chart {
         }
         let every = self.labels.len().div_ceil(LABELS_MAX).max(1);
         for (index, label) in self.labels.iter().enumerate().step_by(every) {
-            let (x, label) = (self.centre(index), escape(label));
+            let (x, label) = (
+                self.centre(index),
+                escape(&shorten(label, self.slot() * every as f64)),
+            );
             svg += &format!(
                 r#"<text x="{x:.1}" y="{BOTTOM}" dy="20" text-anchor="middle">{label}</text>"#
             );
@@ -199,26 +226,45 @@ impl Chart {
         svg
     }
 
-    fn bars(&self, top: f64) -> String {
+    fn bars(&self, axis: Axis) -> String {
         let (mut svg, width) = (String::new(), (self.slot() * 0.72).min(64.0));
-        for index in 0..self.labels.len() {
-            let (x, mut base) = (self.centre(index) - width / 2.0, 0.0);
-            for series in self.stacked() {
-                let Some(value) = series.at(index).filter(|value| *value > 0.0) else {
-                    continue;
-                };
-                let y = y_of(base + value, top);
-                let (height, fill) = (y_of(base, top) - y, series.colour.css());
+        let mut bar = |series: &Series, x: f64, width: f64, base: f64, value: f64| {
+            let (start, end) = (axis.y(base), axis.y(base + value));
+            let (y, height, fill) = (start.min(end), (start - end).abs(), series.colour.css());
+            if height > 0.0 {
                 svg += &format!(
                     r#"<rect x="{x:.2}" y="{y:.1}" width="{width:.2}" height="{height:.1}" fill="{fill}"/>"#
                 );
-                base += value;
+            }
+        };
+        let grouped = || {
+            self.series
+                .iter()
+                .filter(|series| series.mark == Mark::GroupedBar)
+        };
+        let share = width / grouped().count().max(1) as f64;
+        for index in 0..self.labels.len() {
+            let (x, mut below, mut above) = (self.centre(index) - width / 2.0, 0.0, 0.0);
+            for series in self.stacked() {
+                let value = series.at(index).unwrap_or(0.0);
+                let base = if value < 0.0 { &mut below } else { &mut above };
+                bar(series, x, width, *base, value);
+                *base += value;
+            }
+            for (place, series) in grouped().enumerate() {
+                bar(
+                    series,
+                    x + share * place as f64,
+                    share,
+                    0.0,
+                    series.at(index).unwrap_or(0.0),
+                );
             }
         }
         svg
     }
 
-    fn line(&self, series: &Series, top: f64) -> String {
+    fn line(&self, series: &Series, axis: Axis) -> String {
         let (mut path, mut dots, mut pen) = (String::new(), String::new(), 'M');
         let (colour, radius) = (series.colour.css(), (self.slot() / 4.0).clamp(1.0, 3.5));
         for index in 0..self.labels.len() {
@@ -226,7 +272,7 @@ impl Chart {
                 pen = 'M';
                 continue;
             };
-            let (x, y) = (self.centre(index), y_of(value, top));
+            let (x, y) = (self.centre(index), axis.y(value));
             path += &format!("{pen}{x:.1} {y:.1}");
             pen = 'L';
             if series.mark == Mark::Line {
@@ -271,8 +317,32 @@ impl Serialize for Chart {
     }
 }
 
-fn y_of(value: f64, top: f64) -> f64 {
-    BOTTOM - HEIGHT * (value / top).min(1.0)
+/// The range of the vertical axis.
+#[derive(Clone, Copy)]
+struct Axis {
+    low: f64,
+    high: f64,
+}
+
+impl Axis {
+    fn y(self, value: f64) -> f64 {
+        BOTTOM - HEIGHT * ((value - self.low) / (self.high - self.low)).clamp(0.0, 1.0)
+    }
+}
+
+/// Shortens a label to about `width`; its tooltip has all of it.
+fn shorten(label: &str, width: f64) -> String {
+    let mut used = 0.0;
+    let fits = |letter: &char| {
+        used += if letter.is_ascii() {
+            LETTER_WIDTH
+        } else {
+            2.0 * LETTER_WIDTH
+        };
+        used <= width
+    };
+    let start: String = label.chars().take_while(fits).collect();
+    if start == label { start } else { start + "…" }
 }
 
 fn escape(text: &str) -> String {
@@ -296,7 +366,7 @@ mod tests {
     #[test]
     fn axis_has_round_steps() {
         for (peak, top) in [(0.0, 4.0), (5.0, 8.0), (41.0, 60.0), (1_000.0, 1_000.0)] {
-            assert_eq!(chart(Mark::Bar, &[&[peak]]).top(), top, "{peak}");
+            assert_eq!(chart(Mark::Bar, &[&[peak]]).axis().high, top, "{peak}");
         }
     }
 
@@ -311,6 +381,17 @@ mod tests {
             html.contains(r#"y="12.0" width="64.00" height="50.0""#),
             "{html}"
         );
+    }
+
+    #[test]
+    fn grouped_bars_extend_to_both_sides_of_zero() {
+        let html = chart(Mark::GroupedBar, &[&[40.0], &[-20.0]]).html();
+        for bar in [
+            r#"x="530.00" y="62.0" width="32.00" height="100.0""#,
+            r#"x="562.00" y="162.0" width="32.00" height="50.0""#,
+        ] {
+            assert!(html.contains(bar), "{html}");
+        }
     }
 
     #[test]
