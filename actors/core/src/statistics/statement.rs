@@ -170,25 +170,42 @@ impl BillingTerms {
 
     /// The billable minutes of a leg, if it is an answered trunk leg: outbound, or to a toll-free number.
     pub fn trunk_charge(&self, row: &CdrRow, leg: &LegRow) -> Option<Charge> {
+        let ms = leg
+            .ended_at
+            .unwrap_or(row.ended_at)
+            .since(leg.connected_at()?);
+        self.minute_charge(Self::rated_number(row, leg)?, leg.target.is_some(), ms)
+    }
+
+    /// The number that decides the rate of a trunk leg: the destination, or an inbound leg's DID.
+    pub fn rated_number<'r>(row: &'r CdrRow, leg: &'r LegRow) -> Option<&'r str> {
         let number = match leg.transport_role() {
             LegRole::Trunk(_, number) => number.as_str(),
             // The customer of a callback becomes the caller on answering.
             LegRole::Caller if row.trunk.is_some() => row.from.as_str(),
             _ => return None,
         };
-        let answered_at = leg.connected_at()?;
         // A leg without a target is inbound.
-        let (per, price) = match leg.target {
-            Some(_) => (PricedUnit::TrunkMinute, self.outside(number)),
-            None => (
+        Some(if leg.target.is_some() {
+            number
+        } else {
+            &row.to
+        })
+    }
+
+    /// The carrier's charge for a connection of `ms` with a [rated number](Self::rated_number).
+    pub fn minute_charge(&self, number: &str, is_outbound: bool, ms: u64) -> Option<Charge> {
+        let (per, price) = match is_outbound {
+            true => (PricedUnit::TrunkMinute, self.outside(number)),
+            false => (
                 PricedUnit::InboundMinute,
-                *self.house.tariff.inbound.get(&row.to)?,
+                *self.house.tariff.inbound.get(number)?,
             ),
         };
         Some(Charge {
             per,
             price,
-            units: begun_minutes(leg.ended_at.unwrap_or(row.ended_at).since(answered_at)),
+            units: begun_minutes(ms),
         })
     }
 
