@@ -11,6 +11,9 @@ pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Applying a site takes longer, because 10,000 rows and sound files may have to be replicated.
 pub const APPLY_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// The longest SQL query, plus its wait for a slot and for the reporting database.
+pub const QUERY_TIMEOUT: Duration = Duration::from_secs(180);
+
 /// Longest time for the sound of a recording: an hour of it has 115 MB, and some lines are slow.
 pub const SOUND_TIMEOUT: Duration = Duration::from_secs(1_800);
 

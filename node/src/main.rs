@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use strowger_analytics::query;
 use strowger_backup::migrate::{self, MigrateOptions};
 use strowger_backup::{BackupOptions, RestoreOptions};
 use strowger_node::daemon;
@@ -94,6 +95,9 @@ enum Verb {
     /// The child process that a node starts for each fax
     #[command(hide = true)]
     FaxModem,
+    /// The child process that a node starts for each SQL query
+    #[command(hide = true)]
+    SqlQuery,
 }
 
 fn main() -> ExitCode {
@@ -121,6 +125,10 @@ fn main() -> ExitCode {
         Verb::Recover { config, force } => recover::run(&config, force),
         Verb::Rehearse(options) => strowger_rehearsal::run(&options),
         Verb::Demo(options) => demo::run(&options),
+        Verb::SqlQuery => {
+            query::process::serve();
+            Ok(())
+        }
         Verb::FaxModem => {
             strowger_fax::child::run();
             Ok(())
@@ -156,6 +164,7 @@ fn usage(error: &clap::Error) -> ExitCode {
 fn run(file: &Path) -> Result<(), OperatorError> {
     let config = NodeConfig::load(file)?;
     logging::start(&config.log)?;
+    query::process::enable();
     daemon::run(config)
 }
 

@@ -22,6 +22,7 @@ mod records;
 mod rights;
 mod say;
 mod segments;
+mod sql;
 mod supervision;
 mod typescript;
 mod webhooks;

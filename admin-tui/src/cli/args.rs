@@ -386,7 +386,9 @@ pub enum Verb {
         #[command(subcommand)]
         verb: super::acd::planning::shift::ShiftVerb,
     },
-    /// HTML reports and scheduled reports
+    /// Run read-only SQL on the reporting database
+    Query(super::statistics::query::QueryArgs),
+    /// HTML, saved and scheduled reports
     Report {
         /// The subcommand.
         #[command(subcommand)]

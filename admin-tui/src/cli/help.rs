@@ -21,7 +21,7 @@ const GROUPS: [(&str, &str); 9] = [
         "CRM and outbound",
         "customer record import case segment campaign task dnc",
     ),
-    ("Reporting", "stats target cdr report statement"),
+    ("Reporting", "stats target cdr report query statement"),
     ("Workforce planning", "forecast staffing shift"),
     ("Security", "user token audit ban limit"),
     (

@@ -186,6 +186,7 @@ fn carry_out(
         Verb::Review { verb } => quality::run(&session()?, verb),
         Verb::Cdr { verb } => call::cdr::run(&session()?, &verb),
         Verb::Report { verb } => statistics::report::run(&session()?, verb),
+        Verb::Query(args) => statistics::query::run(&session()?, args),
         Verb::Figures(asked) => statistics::figures::run(&session()?, &asked),
         Verb::Forecast(args) => acd::planning::forecast::run(output, &args, session),
         Verb::Staffing(args) => acd::planning::staffing::run(output, &args),
@@ -250,6 +251,10 @@ fn patience(verb: &Verb) -> Duration {
             verb: CustomerVerb::Data { .. },
         } => limits::SOUND_TIMEOUT,
         Verb::Say(_) | Verb::Outage { .. } | Verb::Statement { .. } => limits::APPLY_TIMEOUT,
+        Verb::Query(_)
+        | Verb::Report {
+            verb: statistics::report::ReportVerb::Run { .. },
+        } => limits::QUERY_TIMEOUT,
         Verb::Figures(asked) if asked.file.is_some() => limits::APPLY_TIMEOUT,
         Verb::Forecast(_) | Verb::Shift { .. } => limits::APPLY_TIMEOUT,
         Verb::Console(_) | Verb::Agent { verb: None } => limits::CONSOLE_TIMEOUT,

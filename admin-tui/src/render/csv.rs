@@ -12,25 +12,35 @@ use crate::text;
 
 /// A header line, then one line for each item.
 pub fn list(shape: &Shape, items: &[Value]) -> String {
-    let mut writer = csv::Writer::from_writer(Vec::new());
-    let header = writer.write_record(shape.csv);
-    let rows = items.iter().try_for_each(|item| {
-        let cells = shape
-            .csv
-            .iter()
-            .map(|field| cell(item.get(field).unwrap_or(&Value::Null)))
-            .map(|text| {
-                if is_formula(&text) {
-                    format!("'{text}")
-                } else {
-                    text
-                }
-            });
-        writer.write_record(cells)
-    });
-    header
-        .and(rows)
-        .expect("records of equal length into memory");
+    let rows = items
+        .iter()
+        .map(|item| shape.csv.iter().map(move |field| &item[*field]));
+    records(shape.csv, rows)
+}
+
+/// A header line, then one line for each row.
+pub fn records<'v>(
+    header: &[impl AsRef<str>],
+    rows: impl Iterator<Item = impl IntoIterator<Item = &'v Value>>,
+) -> String {
+    let guarded = |value: &Value| {
+        let text = cell(value);
+        if !value.is_number() && is_formula(&text) {
+            format!("'{text}")
+        } else {
+            text
+        }
+    };
+    let mut writer = csv::WriterBuilder::new()
+        .flexible(true)
+        .from_writer(Vec::new());
+    let header = header.iter().map(|name| guarded(&name.as_ref().into()));
+    writer.write_record(header).expect("writing into memory");
+    for row in rows {
+        writer
+            .write_record(row.into_iter().map(guarded))
+            .expect("writing into memory");
+    }
     let bytes = writer.into_inner().expect("flushing into memory");
     String::from_utf8(bytes).expect("CSV of strings is a string")
 }

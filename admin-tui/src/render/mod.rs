@@ -4,6 +4,7 @@
 //! and CSV take their columns from a [`Shape`].
 
 mod csv;
+mod result_set;
 mod shapes;
 mod table;
 
@@ -11,6 +12,7 @@ use std::io::{self, Write};
 
 use serde_json::Value;
 
+pub use result_set::result_set;
 pub use shapes::{Shape, shape};
 pub use table::{Align, cell, localise};
 

@@ -612,6 +612,13 @@ shapes! {
         csv ["name" "of" "by" "every" "format" "client" "folder" "email" "written_until_at"
             "node"],
         sort_aliases ["OF" "of", "BY" "by", "FOLDER" "folder", "WRITTEN UNTIL" "written_until_at"];
+    /// A saved report.
+    SAVED_REPORT: ["REPORT" "name", "TITLE" "title", "CHART" "chart", "CLIENT" "client"],
+        csv ["name" "title" "chart" "client" "description"];
+    /// A table of the reporting database.
+    SQL_TABLE: ["TABLE" "name", "DESCRIPTION" "description"], csv ["name" "description"];
+    /// One of its columns.
+    SQL_COLUMN: ["COLUMN" "name", "TYPE" "type", "DESCRIPTION" "description"], csv ["name" "type" "description"];
     /// A figure of a monthly statement. As CSV also the money.
     STATEMENT: ["SECTION" "part", "STATISTIC" "title", "VALUE" "told", "DEFINITION" "words",
         "CALLS" "calls"],

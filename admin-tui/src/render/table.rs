@@ -224,7 +224,7 @@ fn is_plain(value: &Value) -> bool {
 }
 
 /// Aligns rows in columns with two blanks between them. The last column is not padded.
-fn layout(rows: &[Vec<String>], aligns: &[Align]) -> String {
+pub(super) fn layout(rows: &[Vec<String>], aligns: &[Align]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
     let width = |column: usize| {
         rows.iter()

@@ -43,6 +43,7 @@ mod phones;
 mod planning;
 mod portal;
 mod quality;
+mod queries;
 mod recordings;
 mod records;
 mod restore_hold;
@@ -131,6 +132,10 @@ pub use self::planning::{
 };
 pub use self::portal::{Portal, PortalCall};
 pub use self::quality::{CallAudioQuality, Quality};
+pub use self::queries::{
+    QueryResult, SQL_BYTES_MAX, SavedReport, SavedReportQuery, SqlColumn, SqlQuery, SqlSchemaQuery,
+    SqlTable,
+};
 pub use self::recordings::{
     DAMAGED_MS_HEADER, LegalHoldRequest, Recording, RecordingGap, RecordingLink, RecordingReview,
     RecordingReviewRequest,

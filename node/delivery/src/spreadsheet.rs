@@ -27,6 +27,8 @@ pub enum Kind {
     Share,
     /// A whole number.
     Number,
+    /// A text or any number, unconverted.
+    Any,
 }
 
 /// A column.
@@ -54,7 +56,8 @@ impl Cell {
     fn of(value: &Value, kind: Kind, zone: &TimeZone) -> Self {
         let number = |number: u64| f64::from(u32::try_from(number).unwrap_or(u32::MAX));
         let cell = match kind {
-            Kind::Text => value.as_str().map(|text| {
+            Kind::Any if value.is_number() => value.as_f64().map(Self::Number),
+            Kind::Text | Kind::Any => value.as_str().map(|text| {
                 // Excel takes no longer texts, and callers may write anything.
                 let text = text.chars().take(TEXT_LETTERS);
                 Self::Text(
@@ -243,7 +246,7 @@ impl Excel {
         for (place, column) in (0..).zip(columns) {
             let width = match column.kind {
                 Kind::Time => 19.0,
-                Kind::Text => 18.0,
+                Kind::Text | Kind::Any => 18.0,
                 Kind::Duration | Kind::Share | Kind::Number => 12.0,
             };
             sheet.set_column_width(place, width)?;

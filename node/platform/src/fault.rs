@@ -293,6 +293,12 @@ pub mod code {
     pub const COPY_FAILS: &str = "SW0662";
     /// A report of the site cannot be written or sent.
     pub const REPORT_UNWRITTEN: &str = "SW0674";
+    /// An SQL query is invalid or not permitted.
+    pub const QUERY_INVALID: &str = "SW1155";
+    /// An SQL query exceeded its time, memory or result limit.
+    pub const QUERY_LIMIT: &str = "SW1156";
+    /// The node cannot run an SQL query now.
+    pub const QUERY_UNAVAILABLE: &str = "SW1157";
     /// A company's own system does not take the calls that are written to it.
     pub const CALLS_UNWRITTEN: &str = "SW0665";
     /// Another program does not take the events that are sent to it.

@@ -38,6 +38,9 @@ pub const STATEMENT_CALLS_LISTED: usize = 1_000_000;
 /// HTML reports built at once; further requests wait. Each reads all CDRs of its period.
 pub const OVERVIEWS_AT_ONCE: usize = 2;
 
+/// An HTML report's wait for the reporting database, after which it reads CDRs.
+pub const OVERVIEW_CATCH_UP: Duration = Duration::from_secs(1);
+
 /// Days in an HTML report; more would not be legible in a chart.
 pub const OVERVIEW_DAYS_MAX: u64 = 366;
 
@@ -46,3 +49,9 @@ pub const OVERVIEW_INTRADAY_DAYS_MAX: u64 = 31;
 
 /// CDRs that an HTML report adds up. Beyond that it omits the sections that need them, and says so.
 pub const OVERVIEW_CDRS_MAX: usize = 2_000_000;
+
+/// Rows of a saved report in a chart or on the report page: more than a year of days. A note says if it has more.
+pub const SAVED_ROWS_SHOWN: usize = 400;
+
+/// The report page starts no further saved report after this time, and says so.
+pub const SAVED_REPORTS_BUDGET: Duration = Duration::from_secs(45);

@@ -217,6 +217,8 @@ pub struct NodeContext {
     pub person_files: Arc<tokio::sync::Semaphore>,
     /// Imports run one at a time.
     pub imports: tokio::sync::Semaphore,
+    /// Limits concurrent SQL queries.
+    pub query_slots: crate::statistics::sql::QuerySlots,
     /// The readers of events that are connected.
     pub readers: crate::operations::event_readers::EventSubscribers,
     /// Subscriptions to conversations, inboxes and outboxes.
@@ -353,6 +355,7 @@ impl NodeContext {
             continuous_backup: tokio::sync::watch::Sender::new(None),
             person_files: Arc::new(tokio::sync::Semaphore::new(limits::PERSON_FILES_MAX)),
             imports: tokio::sync::Semaphore::new(1),
+            query_slots: crate::statistics::sql::QuerySlots::default(),
             readers: crate::operations::event_readers::EventSubscribers::default(),
             conversations: crate::conversation::Subscriptions::default(),
             broken: parking_lot::Mutex::default(),

@@ -191,6 +191,13 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
         fields.push(("scripts", words::list(&spec.scripts)));
         fields
     });
+    map(
+        all,
+        "saved report",
+        &before.saved_reports,
+        &new.saved_reports,
+        |spec| fields(&[super::saved_report::SAVED_REPORT], spec),
+    );
     map(all, "report", &before.reports, &new.reports, |spec| {
         fields(&[report::REPORT], spec)
     });

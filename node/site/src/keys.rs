@@ -12,7 +12,7 @@ use strowger_core::pbx::transfer::FailedTransfer;
 use strowger_core::site::{
     AgentSpec, CallbackOrder, DiallingMode, EncryptionPolicy, ExtensionSpec, FailoverMode,
     FromUserMode, MonitoringVisibility, NatSpec, NumberSpec, OutcomeRule, PauseSpec, PrivacyLevel,
-    Provisioning, QueueSpec, ReceiptIds, RecordRule, RelaxStep, ReportBy, ReportEvery,
+    Provisioning, QueueSpec, ReceiptIds, RecordRule, RelaxStep, ReportBy, ReportChart, ReportEvery,
     ReportFormat, ReportOf, RingOrder, RouteSpec, Site, SmsAlphabet, SmsProtocol, Strategy,
     TrunkAuth, TrunkDtmfMode, TrunkSpec,
 };
@@ -180,6 +180,7 @@ words!(
     ReceiptIds,
     RecordRule,
     ReportBy,
+    ReportChart,
     ReportEvery,
     ReportFormat,
     ReportOf,

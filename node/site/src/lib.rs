@@ -68,6 +68,7 @@ mod room;
 mod route;
 #[cfg(test)]
 mod route_tests;
+mod saved_report;
 mod say;
 pub mod screen_pop_url;
 mod script;

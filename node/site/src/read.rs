@@ -369,6 +369,7 @@ pub(super) fn read_site(
     let (values, segments) = (parts("value")?, parts("segment")?);
     let (campaigns, contacts) = (parts("campaign")?, parts("contact")?);
     let (clients, reports, webhooks) = (parts("client")?, parts("report")?, parts("webhook")?);
+    let saved_reports = parts("saved_report")?;
     let provisioning = root.section("provisioning")?;
     let (codes, privacy) = (root.section("codes")?, root.section("privacy")?);
     let (public, web) = (root.section("public")?, root.section("web")?);
@@ -448,6 +449,7 @@ pub(super) fn read_site(
     reading.read_sections("sampling", sampling, SiteReader::sampling);
     reading.read_sections("email", emails, SiteReader::email_account);
     reading.read_sections("connector", connectors, SiteReader::connector_account);
+    reading.read_sections("saved report", saved_reports, SiteReader::saved_report);
     reading.read_sections("report", reports, SiteReader::report);
     reading.read_sections("webhook", webhooks, SiteReader::webhook);
     reading.read_sections("transcription", transcription, SiteReader::transcription);

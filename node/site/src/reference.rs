@@ -294,6 +294,13 @@ fn build() -> Reference {
     );
     section(
         into,
+        "[[saved_report]]",
+        "An SQL query with a chart. See [saved reports](../supervisors/sql.md#saved-reports).",
+        &[super::saved_report::SAVED_REPORT],
+        &strowger_core::site::SavedReportSpec::default(),
+    );
+    section(
+        into,
         "[[report]]",
         "Scheduled reports. See [reports](../supervisors/reports.md#scheduled-reports).",
         &[report::REPORT],

@@ -6,6 +6,7 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::mail_server;
 
 use super::keys::{SiteKey, fill};
+use super::naming::check_reference;
 use super::read::{
     Part, SiteReader, duplicate, invalid_value, read_name, validate_name, value_error,
 };
@@ -97,9 +98,23 @@ pub(super) const REPORT: &[ReportKey] = &[
     ReportKey::enumeration(
         "shows",
         "\"full\"",
-        "external numbers in CDRs (`calls`): `full`, `last 4` (last four digits) or `none`",
+        "external numbers in CDRs (`calls`) and saved reports: `full`, `last 4` (last four digits) or `none`",
         |report| &mut report.shows,
     ).since(1),
+    ReportKey::text(
+        "saved",
+        "\"\"",
+        "name of a [saved report](../supervisors/sql.md#scheduling) to run, instead of `of` and `by`",
+        |reading, report, text| {
+            if !text.value.is_empty() {
+                let known = reading.read.site.saved_reports.keys().map(ReportName::as_str);
+                check_reference("saved report", &text.value, &text.place, known)?;
+                report.saved = Some(text.value.as_str().into());
+            }
+            Ok(())
+        },
+    ).since(3)
+    .display_with(|report| words::optional(report.saved.as_ref())),
 ];
 
 impl SiteReader<'_> {
@@ -118,7 +133,9 @@ impl SiteReader<'_> {
             let next = "set of = \"client\", or remove `client`";
             return Err(value_error(what, next, name.place));
         }
-        if spec.of == ReportOf::Statement {
+        if spec.saved.is_some() {
+            self.saved_schedule(&part, &mut spec)?;
+        } else if spec.of == ReportOf::Statement {
             self.statement(&part, &mut spec)?;
         } else if spec.format == ReportFormat::Html {
             html(&part, &mut spec)?;
@@ -130,6 +147,36 @@ impl SiteReader<'_> {
         }
         let known = reports.insert(ReportName::from(name.value.as_str()), spec);
         known.map_or(Ok(()), |_| Err(duplicate("report", &name)))
+    }
+
+    /// Completes the schedule of a saved report.
+    fn saved_schedule(
+        &self,
+        part: &Part<'_, '_>,
+        spec: &mut ReportSpec,
+    ) -> Result<(), OperatorError> {
+        if let Some(place) = part.key_location("of").or_else(|| part.key_location("by")) {
+            return Err(value_error(
+                "the SQL of a saved report defines its rows",
+                "remove `of` and `by`",
+                place,
+            ));
+        }
+        let saved = spec
+            .saved
+            .as_ref()
+            .and_then(|name| self.read.site.saved_reports.get(name));
+        if let Some(owner) = saved.and_then(|saved| saved.client.as_ref())
+            && *spec.client.get_or_insert_with(|| owner.clone()) != *owner
+        {
+            return Err(value_error(
+                "the saved report belongs to another client",
+                "remove `client`",
+                part.location(),
+            ));
+        }
+        spec.by = ReportBy::Whole;
+        Ok(())
     }
 
     /// Completes a report with statements. Each tells of a month of one client company.

@@ -23,6 +23,9 @@ wrap_s = 0
 [[scorecard]]
 name = "card"
 criteria = [{name = "zeta-criterion"}]
+[[saved_report]]
+name = "ids"
+sql = "SELECT call_id FROM calls UNION SELECT review_id FROM reviews UNION SELECT case_id FROM cases"
 [[hours]]
 name = "office"
 mon = "09:00-17:00"
@@ -152,6 +155,7 @@ impl Centre {
                 found.push(path);
             }
         }
+        self.assert_saved_report_agrees(token).await;
         let end = json!({"id": token.split('.').next(), "type": "agent_sign_out", "agent": "g1"});
         assert_eq!(self.try_post(token, "/v1/commands", end).await.0, 200);
         let mut events = self.bench.events_as(token, "0").await;
@@ -162,6 +166,25 @@ impl Centre {
             }
             found
                 .extend(has_trace(&event.to_string()).then(|| text_at(&event, "/type").to_owned()));
+        }
+    }
+
+    /// SQL shows g1's call, review and case exactly if their own routes do.
+    async fn assert_saved_report_agrees(&self, token: &str) {
+        let get = async |path: &str| self.bench.ask_as(Some(token), "GET", path, None).await;
+        let (status, _, report) = get("/v1/saved-reports/ids").await;
+        // Agents have no reports.
+        if status == 403 {
+            return;
+        }
+        assert_eq!(status, 200, "{report}");
+        for (route, index) in [("cdrs", 0), ("reviews", 1), ("cases", 3)] {
+            let id = &self.ids[index];
+            assert_eq!(
+                report.contains(id),
+                get(&format!("/v1/{route}/{id}")).await.0 == 200,
+                "{id}"
+            );
         }
     }
 
@@ -296,17 +319,26 @@ async fn the_tokens_of_a_reused_queue_name_see_only_their_own_queue() {
     let original = centre.supervisor(json!({"queues": ["zeta-sales"]})).await;
     centre.apply("zeta-sales", "interim").await;
     let change = centre.apply("ring_s = 600", "ring_s = 60").await;
+    for (name, key, value) in [
+        ("new", "queues", json!(["zeta-sales"])),
+        ("own", "client", json!("zeta")),
+    ] {
+        centre
+            .assert_saved_report_agrees(&centre.supervisor(json!({"name": name, key: value})).await)
+            .await;
+    }
     assert!(
         change["warnings"]
             .to_string()
             .contains("queue zeta-sales does not inherit")
     );
     let successor = centre.supervisor(json!({"queues": ["zeta-sales"]})).await;
-    // The agent is the same person, and keeps their own statistics and cases.
+    // The agent is the same person, and keeps their own statistics and cases, which the saved report lists.
     let traces = centre.traces(&successor).await;
     assert!(
         traces.iter().all(|trace| trace.ends_with("of=agent")
             || trace == "/v1/agents"
+            || trace == "/v1/reports/html"
             || trace.contains("case")
             || trace.starts_with("agent.")),
         "{traces:?}"

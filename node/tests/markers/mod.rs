@@ -11,6 +11,7 @@ mod operations;
 mod portal;
 pub(super) mod requests;
 mod snapshot;
+mod sql;
 
 /// Somebody whose data is planted. Each person has their own queues, agents and accounts.
 struct Person {

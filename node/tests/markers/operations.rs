@@ -274,7 +274,9 @@ impl Principal {
             .context
             .authenticate(&self.token)
             .expect("a valid token");
+        let needs_unmasked = template.operation.path == ops::sql_query::OPERATION.path;
         template.operation.permits(bearer.role, &bearer.scope)
+            && (!needs_unmasked || bearer.mask.shows_numbers())
     }
 
     /// A change outside its scope.

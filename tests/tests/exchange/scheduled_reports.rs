@@ -72,3 +72,49 @@ fn every_period_is_delivered_once_or_becomes_a_dead_letter() {
     }
     assert!(failed().is_empty());
 }
+
+#[test]
+fn a_saved_report_runs_for_its_period_and_stores_no_personal_data() {
+    let mut cluster = Cluster::single_with("basic.toml", |folder| {
+        let path = folder.join("basic.toml");
+        let site = std::fs::read_to_string(&path).expect("the fixture")
+            + "\n[[saved_report]]\nname = 'people'\nsql = 'SELECT :first_day AS day, -2 AS n, customer_id, name FROM customers'\n\
+               [[report]]\nname = 'daily'\nsaved = 'people'\nformat = 'csv'\nfolder = 'daily'\n";
+        std::fs::write(path, site).expect("writable");
+    });
+    let customer = serde_json::json!({"name": "Anna", "numbers": ["+493023125100"]});
+    assert_eq!(
+        cluster
+            .api(1)
+            .post("/v1/customers", &customer)
+            .expect("a response")
+            .status,
+        200
+    );
+    assert_eq!(
+        cluster.command_list(&["query", "SELECT name FROM customers"])[0]["name"],
+        "Anna"
+    );
+    let today = cluster.command_list(&["report", "run", "people"]);
+    let day = today[0]["day"].as_str().expect("a date");
+    cluster.kill(1);
+    let later = Moment::real().plus(86_400 + 3_600);
+    let clock = Clock::showing(&cluster.dir(), later).environment();
+    let environment: Vec<_> = clock
+        .iter()
+        .map(|(key, value)| (key.as_str(), value.as_str()))
+        .collect();
+    cluster.restart_with(1, &environment);
+    let file = cluster
+        .dir()
+        .join(format!("n1/data/reports/daily/daily {day}.csv"));
+    let text = eventually(SOON, "the report is written", || {
+        cluster.command(&["clock", "confirm", &later.date()]);
+        std::fs::read_to_string(&file).ok()
+    });
+    assert!(
+        text.replace(';', ",")
+            .ends_with(&format!("{day},-2,****,****\r\n")),
+        "{text}"
+    );
+}

@@ -1,4 +1,4 @@
-//! `strowger report …`: HTML reports, and the list of scheduled reports.
+//! `strowger report …`: HTML, saved and scheduled reports.
 
 use std::path::PathBuf;
 
@@ -16,6 +16,22 @@ pub enum ReportVerb {
     List(GenericListArgs),
     /// Write a self-contained HTML report with charts
     Html(HtmlArgs),
+    /// List saved SQL reports
+    Saved(GenericListArgs),
+    /// Run a saved SQL report
+    Run {
+        /// Its name
+        name: String,
+        /// today (default), yesterday, last-week, this-month, 7d, 2026-11-22, 2026-11, or a range A..B
+        #[arg(long)]
+        period: Option<String>,
+        /// Only this queue
+        #[arg(long, value_name = "NAME")]
+        queue: Option<String>,
+        /// Only this client
+        #[arg(long, value_name = "NAME")]
+        client: Option<String>,
+    },
 }
 
 /// Selects an HTML report.
@@ -46,6 +62,23 @@ pub fn run(session: &Session, verb: ReportVerb) -> Result<Exit, Failure> {
     match verb {
         ReportVerb::List(list) => {
             listing::list_generic(session, (ops::report_list(), &shape::REPORT), &list)
+        }
+        ReportVerb::Saved(list) => listing::list_generic(
+            session,
+            (ops::saved_report_list(), &shape::SAVED_REPORT),
+            &list,
+        ),
+        ReportVerb::Run {
+            name,
+            period,
+            queue,
+            client,
+        } => {
+            let query = [("period", period), ("queue", queue), ("client", client)];
+            let result = session
+                .client
+                .call(ops::saved_report_run(&name).params(&query))?;
+            super::query::print_result(session, &result)
         }
         ReportVerb::Html(args) => {
             let query = [

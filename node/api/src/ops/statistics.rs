@@ -30,6 +30,20 @@ operations! {
     /// Shows a period's report in the browser.
     report_page(): GET "/reports" query(ReportQuery) -> ("text/html"),
         "report page" [Queues, Queues, No], Untimed + Unlisted;
+    /// Runs a read-only SQL query on the reporting database.
+    ///
+    /// The login must see all data unmasked. A result over the size limit is an error, and is never truncated.
+    sql_query(): POST "/v1/query" body(SqlQuery) -> QueryResult,
+        "query" [All, No, No], Untimed, errors [400, 422, 503];
+    /// Lists the tables and columns of the reporting database.
+    sql_schema(): GET "/v1/query/schema" query(SqlSchemaQuery) -> [SqlTable],
+        "query schema" [All, No, No], Standard, errors [404];
+    /// Lists saved reports.
+    saved_report_list(): GET "/v1/saved-reports" -> [SavedReport],
+        "report saved" [Queues, Queues, No], Standard;
+    /// Runs a saved report on the rows in the login's scope.
+    saved_report_run(name): GET "/v1/saved-reports/{name}" query(SavedReportQuery) -> QueryResult,
+        "report run" [Queues, Queues, No], Untimed, errors [400, 404, 422, 503];
     /// Returns a client's billing statement for a month such as `2026-11`, or the current month (`now`).
     statement_show(client, month): GET "/v1/clients/{client}/statements/{month}" query(StatementQuery) -> Statement,
         "statement show" [Queues, Queues, No], Standard, errors [400, 404];

@@ -2,6 +2,7 @@
 
 mod html;
 mod queue;
+mod saved;
 mod statement;
 
 use std::io;

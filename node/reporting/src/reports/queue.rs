@@ -25,7 +25,7 @@ use strowger_platform::masking::Mask;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
 
-use super::{Due, Ready, clear, content_type, export_table, html, place, statement};
+use super::{Due, Ready, clear, content_type, export_table, html, place, saved, statement};
 use crate::limits;
 
 /// Delivers the site's reports while this node leads.
@@ -195,7 +195,9 @@ impl ReportQueue {
     async fn render(&self, due: &Due, job: &Job) -> Result<Vec<Ready>, Failure> {
         let _turn = self.rendering.lock().await;
         self.render_files(due).await.map_err(|why| {
-            if !self.context.gauges.has_disk_space() {
+            let is_backfilling =
+                due.spec.saved.is_some() && !self.context.analytics.progress().pending.is_empty();
+            if is_backfilling || !self.context.gauges.has_disk_space() {
                 Failure::provider(why)
             } else if job.attempts + 1 < limits::RENDER_ATTEMPTS {
                 Failure::temporary(why)
@@ -218,6 +220,11 @@ impl ReportQueue {
             let site = state.site(&due.tenant).cloned();
             (scope, Mask::new(due.spec.shows, site))
         };
+        if let Some(name) = &due.spec.saved {
+            return Ok(vec![
+                saved::render_file(&self.context, due, name, &scope, &mask).await?,
+            ]);
+        }
         if due.spec.format == ReportFormat::Html {
             return Ok(vec![html::render_file(&self.context, due, scope).await?]);
         }

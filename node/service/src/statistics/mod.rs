@@ -1,3 +1,4 @@
 //! Statistics and reports.
 
 pub mod queue_log;
+pub mod sql;

@@ -3,6 +3,8 @@
 pub mod queue_log;
 pub mod report_page;
 pub mod reports;
+pub mod saved_reports;
+pub mod sql;
 pub mod statements;
 
 routes! {
@@ -13,6 +15,10 @@ routes! {
     report_list => reports::list,
     report_html => report_page::download_report,
     report_page => report_page::page,
+    sql_query => sql::query,
+    sql_schema => sql::schema,
+    saved_report_list => saved_reports::list,
+    saved_report_run => saved_reports::run,
     statement_show => statements::show,
     statement_export => statements::download,
 }

@@ -18,6 +18,7 @@ use strowger_service::error::ApiError;
 use strowger_service::reader::{Bypass, Reader};
 use strowger_statistics::{StatsGrouping, StatsInterval, format_time, period};
 
+use super::saved_reports;
 use super::statements::sees_costs;
 
 const PATH: &str = ops::report_page::OPERATION.path;
@@ -116,13 +117,7 @@ async fn build(
     language: Language,
     origin: Option<String>,
 ) -> Result<Document, ApiError> {
-    let text = selected_period(selection);
-    let period = period::parse(&text, reader.now(), &reader.zone()).ok_or_else(|| {
-        ApiError::bad_request(
-            format!("invalid period \"{text}\""),
-            &format!("use {}", period::FORMS),
-        )
-    })?;
+    let period = parse_period(reader, &selected_period(selection))?;
     let by = match selection.by.as_str() {
         "" => None,
         "quarter" => Some(StatsInterval::Quarter),
@@ -133,22 +128,11 @@ async fn build(
             return Err(ApiError::bad_request(what, "use quarter, hour or day"));
         }
     };
-    let resolve = |of: StatsGrouping, word: &str| -> Result<Option<String>, ApiError> {
-        let known = reader.subjects(of);
-        match reader.resolve_filter(of, given(word))? {
-            Some(name) if !known.contains(&name) => Err(ApiError::unknown_name(
-                of.as_str(),
-                &name,
-                known.iter().map(String::as_str),
-            )),
-            name => Ok(name),
-        }
-    };
     let request = Request {
         period,
         by,
-        queue: resolve(StatsGrouping::Queue, &selection.queue)?,
-        client: resolve(StatsGrouping::Client, &selection.client)?,
+        queue: resolve(reader, StatsGrouping::Queue, &selection.queue)?,
+        client: resolve(reader, StatsGrouping::Client, &selection.client)?,
         scope: reader.scope.clone(),
         sees_costs: sees_costs(),
         sees_segments: reader.sees_names(),
@@ -156,9 +140,40 @@ async fn build(
         origin,
     };
     let next = "choose a shorter period, a longer interval or one queue";
-    overview::build(&Bypass::from_reader(reader), request)
+    let mut document = overview::build(&Bypass::from_reader(reader), request.clone())
         .await
-        .map_err(|what| ApiError::bad_request(what, next))
+        .map_err(|what| ApiError::bad_request(what, next))?;
+    document
+        .sections
+        .extend(saved_reports::sections(reader, &request).await?);
+    Ok(document)
+}
+
+/// A period in the tenant's time zone; today if `text` is empty.
+pub(super) fn parse_period(reader: &Reader, text: &str) -> Result<(TimeMs, TimeMs), ApiError> {
+    period::parse(given(text).unwrap_or("today"), reader.now(), &reader.zone()).ok_or_else(|| {
+        ApiError::bad_request(
+            format!("invalid period \"{text}\""),
+            &format!("use {}", period::FORMS),
+        )
+    })
+}
+
+/// The visible queue or client that `word` selects.
+pub(super) fn resolve(
+    reader: &Reader,
+    of: StatsGrouping,
+    word: &str,
+) -> Result<Option<String>, ApiError> {
+    let known = reader.subjects(of);
+    match reader.resolve_filter(of, given(word))? {
+        Some(name) if !known.contains(&name) => Err(ApiError::unknown_name(
+            of.as_str(),
+            &name,
+            known.iter().map(String::as_str),
+        )),
+        name => Ok(name),
+    }
 }
 
 fn form(reader: &Reader, selection: &ReportQuery, language: Language) -> Form {

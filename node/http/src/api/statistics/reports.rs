@@ -123,7 +123,10 @@ fn shown(name: &ReportName, spec: &ReportSpec, progress: Option<&JobCursor>) -> 
     let last = progress.filter(|row| row.node != NodeId::default());
     api::Report {
         name: name.to_string(),
-        of: spec.of.as_str().to_owned(),
+        of: match &spec.saved {
+            Some(saved) => format!("saved:{saved}"),
+            None => spec.of.as_str().to_owned(),
+        },
         by: match (spec.format, spec.by) {
             (ReportFormat::Html, ReportBy::Whole) => "auto".to_owned(),
             (_, by) => by.as_str().to_owned(),

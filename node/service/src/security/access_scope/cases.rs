@@ -24,7 +24,7 @@ pub struct CaseScope {
     /// Those for this client company.
     client: Option<ClientScope>,
     /// Those of these owners.
-    owners: BTreeSet<CaseOwner>,
+    pub(super) owners: BTreeSet<CaseOwner>,
     /// Those whose first call came through these queues.
     queues: BTreeSet<QueueName>,
     /// Those of this customer, who has called this client company.
@@ -198,7 +198,7 @@ impl CaseScope {
     }
 }
 
-fn name_of(owner: &CaseOwner) -> (NameKind, &str) {
+pub(super) fn name_of(owner: &CaseOwner) -> (NameKind, &str) {
     match owner {
         CaseOwner::Agent(agent) => (NameKind::Agent, agent.as_str()),
         CaseOwner::Team(team) => (NameKind::Team, team.as_str()),

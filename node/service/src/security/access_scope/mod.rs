@@ -10,6 +10,7 @@ mod conversations;
 mod extension;
 mod history;
 mod reviews;
+mod row_filter;
 mod withheld;
 
 use std::collections::BTreeSet;

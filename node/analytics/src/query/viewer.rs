@@ -1,0 +1,108 @@
+//! What a viewer may see, as data that can be sent to the query's process.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+use strowger_core::site::PrivacyLevel;
+
+/// The restrictions of a query. The default has none.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Viewer {
+    /// A row must pass all of them.
+    pub filters: Vec<RowFilter>,
+    /// Tables that appear empty.
+    pub hidden_tables: BTreeSet<String>,
+    /// Hides customers, and the records of a customer or client.
+    pub hides_customers: bool,
+    /// Column masking.
+    pub masking: Masking,
+}
+
+/// The scope of some queues or of a client.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct RowFilter {
+    /// A client's own name, by row id; `None` for queues.
+    pub client: Option<NameRanges>,
+    /// Queues, by row id.
+    pub queues: NameRanges,
+    /// Campaigns, by row id.
+    pub campaigns: NameRanges,
+    /// Agents, by time.
+    pub agents: NameRanges,
+    /// Case owners, by row id.
+    pub owners: NameRanges,
+    /// Case owners, by the time of the last change.
+    pub dated_owners: NameRanges,
+}
+
+/// The ids or times for which each name is in scope. A reused name has gaps.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct NameRanges(BTreeMap<String, Vec<Range<u64>>>);
+
+/// What is masked.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Masking {
+    /// Phone numbers and e-mail addresses, in any column.
+    pub numbers: PrivacyLevel,
+    /// The site's own numbers, which stay visible.
+    pub own_numbers: BTreeSet<String>,
+    /// Customers' names.
+    pub hides_names: bool,
+    /// Their IDs.
+    pub hides_ids: bool,
+    /// Free text.
+    pub hides_text: bool,
+    /// The values of custom fields, call data and answers.
+    pub hides_fields: bool,
+}
+
+impl RowFilter {
+    /// True if a call or conversation is in scope.
+    pub fn has_contact(
+        &self,
+        id: u64,
+        client: Option<&str>,
+        routed_queues: &[&str],
+        campaign_queue: Option<&str>,
+    ) -> bool {
+        let has_queue = |queue: &&str| self.queues.covers(queue, id, id);
+        match &self.client {
+            Some(own) => {
+                client.is_some_and(|name| own.covers(name, id, id))
+                    && routed_queues.iter().all(has_queue)
+            }
+            None => routed_queues.iter().chain(&campaign_queue).any(has_queue),
+        }
+    }
+}
+
+impl NameRanges {
+    /// Tabulates a rule whose result changes only at `bounds`.
+    pub fn add(
+        &mut self,
+        name: &str,
+        bounds: impl IntoIterator<Item = u64>,
+        is_visible: impl Fn(u64) -> bool,
+    ) {
+        let bounds: BTreeSet<u64> = bounds.into_iter().chain([0, u64::MAX]).collect();
+        let mut ranges: Vec<Range<u64>> = Vec::new();
+        for (&start, &end) in bounds
+            .iter()
+            .zip(bounds.iter().skip(1))
+            .filter(|(start, _)| is_visible(**start))
+        {
+            match ranges.last_mut() {
+                Some(last) if last.end == start => last.end = end,
+                _ => ranges.push(start..end),
+            }
+        }
+        self.0.insert(name.to_owned(), ranges);
+    }
+
+    /// True if a name is in scope from `first` to `last`, inclusive.
+    pub(super) fn covers(&self, name: &str, first: u64, last: u64) -> bool {
+        let mut ranges = self.0.get(name).into_iter().flatten();
+        ranges.any(|range| range.contains(&first) && last < range.end)
+    }
+}

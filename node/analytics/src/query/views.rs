@@ -1,0 +1,163 @@
+//! The temporary views that shadow the reporting tables, with a viewer's row filters and column masks.
+
+use strowger_core::site::PrivacyLevel;
+
+use super::{Masking, NameRanges, RowFilter, Viewer};
+use crate::tables::{ALL, Column, Scope, Sensitivity, TableDecl, Type};
+
+/// Later than any id or time, and so within a name's current term.
+const NOW: &str = "9223372036854775807";
+
+/// The documented tables.
+pub fn tables() -> impl Iterator<Item = &'static TableDecl> {
+    ALL.iter().copied()
+}
+
+/// The documented columns of a table.
+pub fn columns(table: &'static TableDecl) -> impl Iterator<Item = &'static Column> {
+    table.columns.iter().filter(|column| !column.is_internal())
+}
+
+/// Views with the documented names and no table behind them.
+pub(super) fn empty_views() -> String {
+    tables().map(empty_view).collect()
+}
+
+fn empty_view(table: &'static TableDecl) -> String {
+    view(table, |_| "NULL".to_owned(), "WHERE 0")
+}
+
+/// A viewer's views, and the sets that their `_any` and `_all` calls refer to by index.
+pub(super) fn for_viewer(viewer: &Viewer) -> (String, Vec<NameRanges>) {
+    let (mut sql, mut sets) = (String::new(), Sets::default());
+    for table in tables() {
+        if viewer.hidden_tables.contains(table.name) {
+            sql += &empty_view(table);
+            continue;
+        }
+        let mut conditions = Vec::new();
+        if viewer.hides_customers && table.scope == Scope::Customer {
+            conditions.push("t.customer_id IS NULL AND t.client IS NULL".to_owned());
+        }
+        conditions.extend(
+            viewer
+                .filters
+                .iter()
+                .filter_map(|filter| sets.condition(table.scope, filter)),
+        );
+        // Any WHERE clause would disable SQLite's fast count(*).
+        let filter = match conditions.is_empty() {
+            true => String::new(),
+            false => format!("WHERE ({})", conditions.join(") AND (")),
+        };
+        let client = viewer.filters.iter().find(|filter| filter.client.is_some());
+        let value = |column: &Column| match client {
+            // A client's agent may once have been lent to another client's queue.
+            Some(filter) if table.scope == Scope::AgentTime && column.name == "queue" => {
+                format!(
+                    "iif({}, t.queue, NULL)",
+                    sets.any(&filter.queues, "t.queue", NOW)
+                )
+            }
+            _ => masked(column, &viewer.masking),
+        };
+        sql += &view(
+            table,
+            value,
+            &format!("FROM main.\"{}\" t {filter}", table.name),
+        );
+    }
+    (sql, sets.0)
+}
+
+fn view(
+    table: &'static TableDecl,
+    mut value: impl FnMut(&Column) -> String,
+    source: &str,
+) -> String {
+    let list: Vec<String> = columns(table)
+        .map(|column| format!("{} AS \"{}\"", value(column), column.name))
+        .collect();
+    format!(
+        "CREATE TEMP VIEW \"{}\" AS SELECT {} {source};",
+        table.name,
+        list.join(", ")
+    )
+}
+
+fn masked(column: &Column, masking: &Masking) -> String {
+    let (masks_numbers, is_json) = (
+        masking.numbers != PrivacyLevel::Full,
+        column.kind == Type::Json,
+    );
+    let function = match column.sensitivity {
+        Sensitivity::Content if is_json && masking.hides_fields => "_hide_json",
+        Sensitivity::Content if !is_json && masking.hides_text => "_hide",
+        Sensitivity::Name if masking.hides_names => "_hide",
+        Sensitivity::Customer if masking.hides_ids => "_hide",
+        Sensitivity::Number | Sensitivity::Name | Sensitivity::Content if masks_numbers => {
+            if is_json {
+                "_mask_json"
+            } else {
+                "_mask"
+            }
+        }
+        _ => "",
+    };
+    format!("{function}(t.\"{}\")", column.name)
+}
+
+#[derive(Default)]
+struct Sets(Vec<NameRanges>);
+
+impl Sets {
+    fn condition(&mut self, scope: Scope, filter: &RowFilter) -> Option<String> {
+        let ms = |time: &str| format!("CAST(round(unixepoch({time}, 'subsec') * 1000) AS INTEGER)");
+        let queues = &filter.queues;
+        Some(match (scope, &filter.client) {
+            (Scope::Contact, None) => self.any(queues, "t._queues", "t._id"),
+            (Scope::Contact, Some(client)) => self.owned(client, queues, "t._routed_queues"),
+            (Scope::Score, None) => self.any(queues, "t.queue", "t._id"),
+            (Scope::Score, Some(client)) => self.any(client, "t.client", "t._id"),
+            (Scope::Case, None) => {
+                let changed = "(SELECT coalesce(c.closed_at, c.updated_at) FROM main.cases c WHERE c.case_id = t.case_id)";
+                [
+                    self.any(queues, "t.queue", "t._id"),
+                    self.any(&filter.owners, "t.owner", "t._id"),
+                    self.any(&filter.dated_owners, "t.owner", &ms(changed)),
+                ]
+                .join(" OR ")
+            }
+            (Scope::Case, Some(client)) => self.owned(client, queues, "t.queue"),
+            (Scope::Campaign, _) => self.any(&filter.campaigns, "t.campaign", "t._id"),
+            (Scope::AgentTime, _) => {
+                let span = format!("{}, {} - 1", ms("t.started_at"), ms("t.ended_at"));
+                self.any(&filter.agents, "t.agent", &span)
+            }
+            (Scope::Agent, _) => self.any(&filter.agents, "t.agent", NOW),
+            (Scope::Queue, _) => self.any(queues, "t.queue", NOW),
+            (Scope::Customer, Some(client)) => {
+                format!("t.client IS NULL OR {}", self.any(client, "t.client", NOW))
+            }
+            // They belong to no queue. `Viewer` hides them from a scoped login.
+            (Scope::Customer, None) | (Scope::Unscoped, _) => return None,
+        })
+    }
+
+    fn owned(&mut self, client: &NameRanges, queues: &NameRanges, column: &str) -> String {
+        format!(
+            "{} AND _all({}, {column}, t._id)",
+            self.any(client, "t.client", "t._id"),
+            self.add(queues)
+        )
+    }
+
+    fn any(&mut self, set: &NameRanges, names: &str, at: &str) -> String {
+        format!("_any({}, {names}, {at})", self.add(set))
+    }
+
+    fn add(&mut self, set: &NameRanges) -> usize {
+        self.0.push(set.clone());
+        self.0.len() - 1
+    }
+}

@@ -1,0 +1,107 @@
+//! A scope as a filter on the reporting database. The rules are not restated: they are evaluated once for each term.
+
+use std::iter::{empty, once};
+use std::sync::Arc;
+
+use strowger_analytics::query::RowFilter;
+use strowger_core::ids::QueueName;
+use strowger_core::security::tenure::NameKind;
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+
+use super::cases::name_of;
+use super::{AccessScope, ScopedResource};
+
+impl AccessScope {
+    /// All history of a queue name, to narrow a report.
+    pub fn for_queue(name: &str) -> Self {
+        Self::Queues([QueueName::from(name)].into(), Arc::default())
+    }
+
+    /// `None` if nothing is hidden. Agents and portal users have no reports, so their filter passes nothing.
+    pub fn row_filter(&self, state: &State) -> Option<RowFilter> {
+        let mut filter = RowFilter::default();
+        let Some(row) = state.first_site() else {
+            return (!self.is_unrestricted()).then_some(filter);
+        };
+        let (site, tenures) = (&row.site, &row.tenures);
+        let ids = |kind, name: &str| -> Vec<u64> {
+            tenures
+                .terms(kind, name)
+                .iter()
+                .filter_map(|term| Some(term.until?.first_id))
+                .collect()
+        };
+        let times = |kind, name: &str| -> Vec<u64> {
+            let ranges = tenures
+                .terms(kind, name)
+                .iter()
+                .map(|term| term.date_range(&state.meta.clock.reversals));
+            ranges
+                .flat_map(|range| [range.start.0, range.end.0])
+                .collect()
+        };
+        match self {
+            Self::Everything => return None,
+            Self::Agent(..) | Self::Extension(_) => return Some(filter),
+            Self::Queues(queues, _) => {
+                for queue in queues {
+                    filter
+                        .queues
+                        .add(queue.as_str(), ids(NameKind::Queue, queue.as_str()), |id| {
+                            self.had_queue(queue, id)
+                        });
+                }
+            }
+            Self::Client(part) => {
+                let (client, own) = (Some(&part.name), ids(NameKind::Client, part.name.as_str()));
+                let ranges = filter.client.get_or_insert_default();
+                ranges.add(part.name.as_str(), own.clone(), |id| {
+                    part.owned_row(id, client, empty())
+                });
+                for name in part
+                    .queues
+                    .iter()
+                    .map(QueueName::as_str)
+                    .chain(tenures.names(NameKind::Queue))
+                {
+                    let bounds = [ids(NameKind::Queue, name), own.clone()].concat();
+                    filter.queues.add(name, bounds, |id| {
+                        part.owned_row(id, client, once(&QueueName::from(name)))
+                    });
+                }
+            }
+        }
+        for campaign in site
+            .records
+            .campaigns
+            .keys()
+            .filter(|name| self.sees_campaign(site, name))
+        {
+            let (kind, name) = (NameKind::Campaign, campaign.as_str());
+            filter.campaigns.add(name, ids(kind, name), |id| {
+                self.sees_name_at(kind, name, id)
+            });
+        }
+        for agent in site
+            .agents
+            .keys()
+            .filter(|id| self.sees(state, ScopedResource::Agent(id.as_str())))
+        {
+            let (kind, name) = (NameKind::Agent, agent.as_str());
+            filter.agents.add(name, times(kind, name), |at| {
+                self.sees_name_on(kind, name, TimeMs(at))
+            });
+        }
+        for owner in self.case_scope(state).owners {
+            let ((kind, name), key) = (name_of(&owner), owner.to_string());
+            filter.owners.add(&key, ids(kind, name), |id| {
+                self.sees_name_at(kind, name, id)
+            });
+            filter.dated_owners.add(&key, times(kind, name), |at| {
+                self.sees_name_on(kind, name, TimeMs(at))
+            });
+        }
+        Some(filter)
+    }
+}

@@ -1,0 +1,189 @@
+//! Runs SQL on this node's reporting database: the viewer's restrictions, admission, and what a result lacks.
+
+use std::sync::Arc;
+
+use strowger_analytics::query::{self, Job, Masking, QueryError, Rows, Viewer, limits, process};
+use strowger_analytics::tables::{Scope, Sensitivity, TableDecl, Type};
+use strowger_api::{QueryResult, ops};
+use strowger_core::ports::Table;
+use strowger_core::security::access::Role;
+use strowger_core::site::PrivacyLevel;
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+use strowger_platform::fault::OperatorError;
+use strowger_platform::masking::Mask;
+use tokio::sync::Semaphore;
+
+use crate::NodeContext;
+use crate::commit::internal_error;
+use crate::error::ApiError;
+use crate::security::access_scope::AccessScope;
+use crate::security::permissions::Permissions;
+
+/// Separate pools, so that runaway ad hoc queries cannot block reports.
+pub struct QuerySlots {
+    ad_hoc: Arc<Semaphore>,
+    saved: Arc<Semaphore>,
+}
+
+impl Default for QuerySlots {
+    fn default() -> Self {
+        let [ad_hoc, saved] = [limits::AT_ONCE; 2].map(Semaphore::new).map(Arc::new);
+        Self { ad_hoc, saved }
+    }
+}
+
+/// Where a statement comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum QueryKind {
+    /// `strowger query`.
+    AdHoc,
+    /// The same, even during a backfill.
+    AdHocIncomplete,
+    /// A saved report.
+    Saved,
+}
+
+/// What a login sees of the reporting tables: no more than through the rest of the API.
+pub fn viewer(state: &State, role: Role, scope: &AccessScope, mask: &Mask) -> Viewer {
+    let may_list = |source: &Table| match source {
+        Table::Customer => ops::customer_list::OPERATION.permits(role, scope),
+        Table::Record => ops::record_list::OPERATION.permits(role, scope),
+        Table::Case => ops::case_list::OPERATION.permits(role, scope),
+        Table::Task => ops::task_list::OPERATION.permits(role, scope),
+        _ => true,
+    };
+    let is_scoped = !scope.is_unrestricted();
+    let hidden = query::tables().filter(|table| {
+        is_scoped && table.scope == Scope::Unscoped || !table.sources.iter().all(may_list)
+    });
+    let own_numbers = state.first_site().into_iter().flat_map(|row| {
+        let numbers = row.site.numbers.keys().map(ToString::to_string);
+        numbers.chain(row.site.extensions.keys().map(ToString::to_string))
+    });
+    let hides_content = mask.hides_names() || mask.hides_content();
+    Viewer {
+        filters: Vec::from_iter(scope.row_filter(state)),
+        hidden_tables: hidden.map(|table| table.name.to_owned()).collect(),
+        hides_customers: is_scoped,
+        masking: Masking {
+            numbers: match (mask.shows_numbers(), mask.hides_names()) {
+                (true, _) => PrivacyLevel::Full,
+                (false, false) => PrivacyLevel::LastFour,
+                (false, true) => PrivacyLevel::Nothing,
+            },
+            own_numbers: own_numbers.collect(),
+            hides_names: mask.hides_names() || role == Role::Reader || scope.is_client_scope(),
+            hides_ids: mask.hides_content(),
+            hides_text: hides_content,
+            hides_fields: hides_content,
+        },
+    }
+}
+
+impl NodeContext {
+    /// An unrestricted query with a period's parameters.
+    pub fn sql_job(&self, sql: &str, period: (TimeMs, TimeMs)) -> Job {
+        Job::new(self.analytics.path(), sql).with_period(period, self.now(), &self.zone())
+    }
+
+    /// Runs a query on everything that this node has applied. Dropping the future kills its process.
+    /// `has_period` says that the user chose the period.
+    pub async fn run_sql(
+        &self,
+        job: Job,
+        kind: QueryKind,
+        has_period: bool,
+    ) -> Result<QueryResult, ApiError> {
+        let slots = match kind {
+            QueryKind::AdHoc | QueryKind::AdHocIncomplete => &self.query_slots.ad_hoc,
+            QueryKind::Saved => &self.query_slots.saved,
+        };
+        let Ok(Ok(slot)) =
+            tokio::time::timeout(limits::SLOT_WAIT, Arc::clone(slots).acquire_owned()).await
+        else {
+            return Err(unavailable(format!(
+                "this node is already running {} queries",
+                limits::AT_ONCE
+            )));
+        };
+        let (analytics, cancel) = (Arc::clone(&self.analytics), self.stop.child_token());
+        let _on_drop = cancel.clone().drop_guard();
+        let running = tokio::task::spawn_blocking(move || -> Result<QueryResult, ApiError> {
+            let _slot = slot;
+            let wait = if analytics.progress().pending.is_empty() {
+                limits::CATCH_UP
+            } else {
+                limits::BACKFILL_WAIT
+            };
+            let progress = analytics.catch_up(wait).map_err(OperatorError::from)?;
+            if kind != QueryKind::AdHocIncomplete {
+                progress.require_complete().map_err(OperatorError::from)?;
+            }
+            let rows = process::run(&job, &|| cancel.is_cancelled()).map_err(|error| {
+                if error == QueryError::Corrupt
+                    && let Err(failure) = analytics.rebuild()
+                {
+                    return ApiError(failure.into());
+                }
+                if cancel.is_cancelled() {
+                    unavailable("the node is shutting down")
+                } else {
+                    ApiError(error.into())
+                }
+            })?;
+            if rows.is_partial && kind != QueryKind::AdHocIncomplete {
+                return Err(unavailable("the reporting database is being rebuilt"));
+            }
+            let mut warnings = Vec::new();
+            if rows.is_partial || !progress.is_complete() {
+                warnings.push(format!(
+                    "incomplete result: the reporting database is catching up ({} %)",
+                    progress.percent
+                ));
+            }
+            if progress.skipped > 0 {
+                warnings.push(format!(
+                    "incomplete result: the reporting database lacks {} unreadable rows",
+                    progress.skipped
+                ));
+            }
+            let complete = warnings.is_empty();
+            if has_period && !rows.uses_period {
+                warnings.push(
+                    "the period has no effect: the SQL uses neither :from nor :to".to_owned(),
+                );
+            }
+            warnings
+                .extend(query::tables().filter_map(|table| restriction(table, &job.viewer, &rows)));
+            Ok(QueryResult {
+                columns: rows.columns,
+                rows: rows.rows,
+                complete,
+                warnings,
+            })
+        });
+        running.await.map_err(|error| internal_error(&error))?
+    }
+}
+
+/// A restriction that changes a statement's figures in a way that its viewer would not expect.
+fn restriction(table: &TableDecl, viewer: &Viewer, rows: &Rows) -> Option<String> {
+    let (name, read) = (table.name, rows.reads.get(table.name)?);
+    if viewer.hidden_tables.contains(name) {
+        return Some(format!("table {name} is hidden from this login"));
+    }
+    if viewer.hides_customers && table.scope == Scope::Customer {
+        return Some(format!("customers' {name} are hidden from this login"));
+    }
+    let masked = table.columns.iter().find(|column| {
+        viewer.masking.hides_fields
+            && (column.kind, column.sensitivity) == (Type::Json, Sensitivity::Content)
+            && read.contains(column.name)
+    })?;
+    Some(format!("{name}.{} is masked for this login", masked.name))
+}
+
+fn unavailable(why: impl Into<String>) -> ApiError {
+    ApiError(QueryError::Unavailable(why.into()).into())
+}

@@ -1,0 +1,187 @@
+//! `[[saved_report]]`: an SQL query with a chart.
+
+use strowger_analytics::query::{self, limits::SERIES_MAX};
+use strowger_core::site::{ReportChart, SavedReportSpec};
+use strowger_platform::fault::OperatorError;
+use strowger_platform::toml_reader::Located;
+
+use super::keys::{SiteKey, fill};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, value_error};
+use super::words;
+use crate::limits;
+
+/// Characters of a title or description, which every site version stores.
+const CAPTION_MAX: usize = 1_000;
+
+type SavedKey = SiteKey<SavedReportSpec>;
+
+pub(super) const SAVED_REPORT: &[SavedKey] = &[
+    SavedKey::manual("name", "\"by-queue\"", "report name; the report page is sorted by it").since(3).required(),
+    SavedKey::text("title", "\"Calls by queue\"", "heading; defaults to the name", |_, report, text| {
+        report.title = caption(text)?;
+        Ok(())
+    }).since(3).display_with(|report| words::optional(Some(&report.title).filter(|text| !text.is_empty()))),
+    SavedKey::text("title_zh", "\"各技能组通话量\"", "heading in Chinese", |_, report, text| {
+        report.title_zh = caption(text)?;
+        Ok(())
+    }).since(3).display_with(|report| words::optional(Some(&report.title_zh).filter(|text| !text.is_empty()))),
+    SavedKey::text("description", "\"Finished calls.\"", "note below the table", |_, report, text| {
+        report.description = caption(text)?;
+        Ok(())
+    }).since(3).display_with(|report| words::optional(Some(&report.description).filter(|text| !text.is_empty()))),
+    SavedKey::text("description_zh", "\"已结束的通话。\"", "note in Chinese", |_, report, text| {
+        report.description_zh = caption(text)?;
+        Ok(())
+    }).since(3).display_with(|report| words::optional(Some(&report.description_zh).filter(|text| !text.is_empty()))),
+    SavedKey::manual(
+        "sql",
+        "\"SELECT queue, count(*) AS calls FROM calls WHERE started_at >= :from AND started_at < :to GROUP BY 1\"",
+        "one `SELECT` statement",
+    )
+    .since(3)
+    .required()
+    .display_with(|report| words::short_hash(&report.sql)),
+    SavedKey::enumeration(
+        "chart",
+        "\"bar\"",
+        "`bar`, `stacked` or `line`, labelled by the first column; `table` for no chart",
+        |report| &mut report.chart,
+    )
+    .since(3),
+    SavedKey::manual("series", "[\"calls\"]", "up to five columns to chart; defaults to the first numeric ones")
+        .since(3)
+        .display_with(|report| words::list(&report.series)),
+    SavedKey::text("client", "\"acme\"", "restricts the report to this client, and hides it from other clients", |reading, report, text| {
+        report.client = Some(reading.client_named(&text)?);
+        Ok(())
+    })
+    .since(3)
+    .display_with(|report| words::optional(report.client.as_ref())),
+];
+
+impl SiteReader<'_> {
+    /// Reads `[[saved_report]]`.
+    pub(super) fn saved_report(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = SavedReportSpec::default();
+        fill(&[SAVED_REPORT], self, &mut part, &mut spec)?;
+        let (name, sql) = (read_name(&mut part, "name")?, part.required("sql")?);
+        let reports = &mut self.read.site.saved_reports;
+        if reports.len() >= limits::REPORTS_MAX {
+            return Err(value_error(
+                "too many saved reports",
+                format!("use at most {}", limits::REPORTS_MAX),
+                name.place,
+            ));
+        }
+        let columns = query::validate(&sql.value).map_err(|error| {
+            let OperatorError {
+                what, place, next, ..
+            } = error.into();
+            let position = place
+                .map(|place| format!(" (SQL {place})"))
+                .unwrap_or_default();
+            value_error(
+                format!("saved report {}: {what}{position}", name.value),
+                next,
+                &sql.place,
+            )
+        })?;
+        let values = columns.get(1..).unwrap_or_default();
+        if spec.chart != ReportChart::Table && values.is_empty() {
+            return Err(value_error(
+                "a chart needs a label column and a value column",
+                "select a second column, or remove `chart`",
+                sql.place,
+            ));
+        }
+        for series in part.texts("series")?.unwrap_or_default() {
+            check_series(&spec, &series, values)?;
+            spec.series.push(series.value);
+        }
+        spec.sql = sql.value;
+        let known = reports.insert(name.value.as_str().into(), spec);
+        known.map_or(Ok(()), |_| Err(duplicate("saved report", &name)))
+    }
+}
+
+fn check_series(
+    spec: &SavedReportSpec,
+    series: &Located<String>,
+    columns: &[String],
+) -> Result<(), OperatorError> {
+    if spec.chart == ReportChart::Table {
+        Err(value_error(
+            "`series` requires a chart",
+            "add chart = \"bar\"",
+            &series.place,
+        ))
+    } else if !columns.contains(&series.value) {
+        Err(invalid_value(
+            series,
+            "a value column of the query",
+            &format!("use {}", words::join_or(columns)),
+        ))
+    } else if spec.series.contains(&series.value) {
+        Err(duplicate("series", series))
+    } else if spec.series.len() == SERIES_MAX {
+        Err(value_error(
+            "too many series",
+            format!("use at most {SERIES_MAX}"),
+            &series.place,
+        ))
+    } else {
+        Ok(())
+    }
+}
+
+fn caption(text: Located<String>) -> Result<String, OperatorError> {
+    if text.value.chars().count() > CAPTION_MAX {
+        return Err(value_error(
+            "the text is too long",
+            format!("use at most {CAPTION_MAX} characters"),
+            text.place,
+        ));
+    }
+    Ok(text.value.split_whitespace().collect::<Vec<_>>().join(" "))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    #[test]
+    fn saved_reports_are_validated_with_their_schedules() {
+        let read = |sql: &str, more: &str| {
+            let text = format!(
+                "[cluster]\nservice_addresses = ['192.0.2.1']\n[tenant]\nname = 't'\ndomain = 't.example'\n\
+                 [[client]]\nname = 'a'\n[[client]]\nname = 'b'\n[[saved_report]]\nname = 'r'\nsql = '{sql}'\n{more}"
+            );
+            let text = text.replace("[[report]]", "[[report]]\nname = 's'\nfolder = 'f'");
+            crate::read("site.toml", &text, &BTreeMap::new()).map(drop)
+        };
+        let valid = "SELECT queue, count(*) AS n FROM calls WHERE started_at >= :from";
+        read(
+            valid,
+            "chart = 'bar'\nseries = ['n']\n[[report]]\nsaved = 'r'",
+        )
+        .expect("valid");
+        for (sql, more, expected) in [
+            ("SELECT queu FROM calls", "", "SQL line 1, column 8"),
+            ("DELETE FROM calls", "", "read-only"),
+            ("SELECT :since", "", "unknown parameter"),
+            ("SELECT 1", "chart = 'line'", "label column"),
+            (valid, "series = ['n']", "requires a chart"),
+            (valid, "chart = 'bar'\nseries = ['queue']", "value column"),
+            (valid, "[[report]]\nsaved = 'x'", "saved report"),
+            (valid, "[[report]]\nsaved = 'r'\nby = 'day'", "remove `of`"),
+            (
+                valid,
+                "client = 'a'\n[[report]]\nsaved = 'r'\nclient = 'b'",
+                "another client",
+            ),
+        ] {
+            let error = read(sql, more).expect_err(expected).to_string();
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! Ad hoc SQL, its child process, and saved reports on the report page.
+
+use std::path::Path;
+use std::time::Duration;
+
+use serde_json::json;
+use strowger_analytics::query::{Job, QueryError, process};
+
+use crate::Bench;
+
+const REPORTS: &str = r#"[[saved_report]]
+name = "broken"
+sql = "SELECT json('{')"
+[[saved_report]]
+name = "chart"
+title_zh = "净推荐值"
+chart = "bar"
+sql = "SELECT '<b>' || :last_day AS day, -40 AS nps"
+[[saved_report]]
+name = "private"
+client = "zeta"
+sql = "SELECT queue FROM queues"
+"#;
+
+async fn bench() -> Bench {
+    let bench = Bench::for_two(REPORTS, &[]).await;
+    bench
+        .context
+        .analytics
+        .catch_up(Duration::from_secs(60))
+        .expect("fed");
+    bench
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_query_is_audited_and_needs_an_unrestricted_login() {
+    let bench = bench().await;
+    let query = json!({"sql": "SELECT count(*) AS n FROM customers WHERE name = 'Anna'"});
+    let (_, result, text) = bench.ask("POST", "/v1/query", Some(&query)).await;
+    assert_eq!(
+        result,
+        json!({"columns": ["n"], "rows": [[0]], "complete": true, "warnings": []}),
+        "{text}"
+    );
+    let audit = bench.get("/v1/audit").await.to_string();
+    assert!(
+        audit.contains("FROM customers WHERE name = ?") && !audit.contains("Anna"),
+        "{audit}"
+    );
+    for (access, status) in [
+        (json!({"role": "supervisor"}), 200),
+        (json!({"role": "reader"}), 403),
+        (json!({"role": "admin", "client": "zeta", "name": "z"}), 403),
+    ] {
+        let token = bench.token(access).await;
+        assert_eq!(
+            bench.status(&token, "POST", "/v1/query", &query).await.0,
+            status
+        );
+    }
+    bench.context.stop.cancel();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failing_report_leaves_the_others_on_the_page() {
+    let bench = bench().await;
+    let (status, _, page) = bench
+        .ask("GET", "/reports?period=2026-02&language=zh", None)
+        .await;
+    assert_eq!(status, 200, "{page}");
+    for part in [
+        "malformed JSON (SW1155)",
+        "<h2>净推荐值",
+        "&lt;b&gt;2026-02-28\nnps: -40",
+        "<h2>private",
+    ] {
+        assert!(page.contains(part), "{part}");
+    }
+    assert_eq!(
+        bench.get("/v1/saved-reports/private").await["rows"],
+        json!([["zeta-sales"]])
+    );
+    let acme = bench
+        .token(json!({"role": "reader", "client": "acme"}))
+        .await;
+    assert_eq!(
+        bench
+            .ask_as(Some(&acme), "GET", "/v1/saved-reports/private", None)
+            .await
+            .0,
+        404
+    );
+    bench.context.stop.cancel();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_child_process_enforces_time_and_memory_limits() {
+    let bench = bench().await;
+    let run = |sql: &str, seconds| {
+        let job = Job {
+            timeout: Duration::from_secs(seconds),
+            ..Job::new(bench.context.analytics.path(), sql)
+        };
+        process::run_in(Path::new(env!("CARGO_BIN_EXE_strowgerd")), &job, &|| false)
+            .map(|result| json!(result.rows))
+    };
+    assert_eq!(run("SELECT count(*) FROM site", 120), Ok(json!([[1]])));
+    let uninterruptible = "SELECT instr(hex(zeroblob(2000000)), hex(zeroblob(1000000)) || 'x')";
+    assert_eq!(run(uninterruptible, 1), Err(QueryError::Timeout(1)));
+    let sort = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT zeroblob(1000000), i FROM n ORDER BY 1, 2";
+    assert_eq!(run(sort, 120), Err(QueryError::Memory));
+    bench.context.stop.cancel();
+}
