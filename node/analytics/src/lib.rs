@@ -1,5 +1,6 @@
 //! The reporting database: a derived, disposable copy of the history, for SQL and search.
 
+pub mod digest;
 pub mod feed;
 pub mod query;
 

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use strowger_core::ids::TrunkName;
 use strowger_core::statistics::tally::{StatsCounters, permille};
 use strowger_document::{Cell, Chart, Colour, Mark, Section, Series, Table};
 use strowger_service::view::crm::product_title;
@@ -162,7 +163,7 @@ impl Report<'_> {
             ]);
         }
         let rows = totals.trunks.iter().map(|(name, trunk)| {
-            let spec = self.site.trunks.get(name);
+            let spec = self.site.trunks.get(&TrunkName::from(name.as_str()));
             let mut row = vec![
                 Cell::new(name),
                 self.calls(

@@ -1,15 +1,21 @@
-//! Totals that stored statistics lack, from one pass over the period's CDRs.
+//! Totals that stored statistics lack, from one pass over the period's calls.
+//!
+//! The calls come from the reporting database or, while that is incomplete, from the CDRs. The totals are the same.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::error::Error;
+use std::ops::{ControlFlow, Range};
 
-use strowger_core::call::LegRole;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::ids::TrunkName;
+use strowger_analytics::digest::{self, CallDigest};
+use strowger_analytics::query::RowFilter;
+use strowger_core::call::cdr::read_cdr;
+use strowger_core::crm::merge::canonical_id;
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::ids::{CallId, CustomerId, QueueName};
 use strowger_core::ports::RowsRead;
-use strowger_core::site::PricedUnit;
-use strowger_core::statistics::counted::CountedOutcome;
 use strowger_core::statistics::statement::BillingTerms;
-use strowger_core::statistics::tally::{Fact, StatsCounters};
+use strowger_core::statistics::tally::StatsCounters;
 use strowger_core::time::TimeMs;
 use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order, facets};
 use strowger_service::clients::billing::terms;
@@ -30,7 +36,7 @@ pub(super) struct CdrTotals {
     pub outcomes: Outcomes,
     pub segments: BTreeMap<String, Outcomes>,
     pub products: BTreeMap<String, Outcomes>,
-    pub trunks: BTreeMap<TrunkName, TrunkUse>,
+    pub trunks: BTreeMap<String, TrunkUse>,
 }
 
 #[derive(Default)]
@@ -47,46 +53,33 @@ pub(super) struct TrunkUse {
     pub legs: Vec<Span>,
 }
 
+/// One pass.
+struct Pass<'r> {
+    report: &'r Report<'r>,
+    rows: &'r dyn RowsRead,
+    scope: Option<RowFilter>,
+    tariffs: Vec<BillingTerms>,
+    calls: usize,
+    /// By outcome category. Their products and segments are looked up at the end.
+    categories: BTreeMap<String, Category>,
+    totals: CdrTotals,
+}
+
+#[derive(Default)]
+struct Category {
+    calls: Vec<CallId>,
+    customers: BTreeMap<CustomerId, u64>,
+}
+
 impl Report<'_> {
     /// `None` if the period has too many calls.
     pub(super) fn cdr_totals(&self) -> Option<CdrTotals> {
-        let (rows, (from, to)) = (self.context.cluster.rows(), self.request.period);
-        let tariffs = terms::tariffs(&*rows, (&self.site.tenant, self.site_version), (from, to));
-        let filter = CdrSearchFilter {
-            scope: self.request.scope.clone(),
-            // Outcomes count when a call ends, which may be the day after it started.
-            from: Some(from.before(strowger_core::limits::DAY_MS)),
-            to: Some(to),
-            client: self.request.client.clone(),
-            ..CdrSearchFilter::default()
-        };
-        let mut search = CdrScan::begin(filter, Order::OldestFirst(None), &*rows);
-        let (mut totals, mut left) = (CdrTotals::default(), limits::OVERVIEW_CDRS_MAX);
-        self.add_rentals(&mut totals, &tariffs);
-        loop {
-            for (_, row) in search.next_batch(&*rows, limits::PAGE_MAX) {
-                left = left.checked_sub(1)?;
-                if (from..to).contains(&row.ended_at) {
-                    let queue = row.attribution().campaign_queue;
-                    if !self.is_by_queue() || queue.is_some_and(|queue| self.queues.contains(queue))
-                    {
-                        totals.add_outbound(&row);
-                        self.add_dials(&mut totals.dials, &*rows, &row);
-                    }
-                    self.add_outcomes(&mut totals, &*rows, &row);
-                }
-                if self.is_whole_site() && row.ended_at >= from {
-                    totals.add_trunks(
-                        &row,
-                        row.started_at >= from,
-                        BillingTerms::effective_at(&tariffs, row.ended_at),
-                    );
-                }
-            }
-            if search.next_cursor().is_none() {
-                return Some(totals);
-            }
-        }
+        let rows = self.context.cluster.rows();
+        let pass = Pass::new(self, &*rows).read_copy().unwrap_or_else(|error| {
+            tracing::debug!(%error, "the report reads CDRs instead of the reporting database");
+            Pass::new(self, &*rows).read_cdrs()
+        });
+        (pass.calls <= limits::OVERVIEW_CDRS_MAX).then_some(pass.totals)
     }
 
     /// True if the selection or the scope limits the report to some queues.
@@ -107,89 +100,222 @@ impl Report<'_> {
             let terms = tariffs.iter().rfind(|terms| terms.from < end);
             for (name, rental) in terms.into_iter().flat_map(BillingTerms::rentals) {
                 let accrued = |at: TimeMs| rental / CENT * days((month.0, at)) / days(month) * CENT;
-                totals.trunks.entry(name.clone()).or_default().rental +=
-                    accrued(end) - accrued(start);
+                entry(&mut totals.trunks, name.as_str()).rental += accrued(end) - accrued(start);
             }
             start = end;
         }
     }
+}
 
-    fn add_outcomes(&self, totals: &mut CdrTotals, rows: &dyn RowsRead, row: &CdrRow) {
-        let is_for_client = self.request.client.is_some() || self.request.scope.is_client_scope();
-        let is_selected = |outcome: &&CountedOutcome| match &outcome.queue {
-            _ if is_for_client && !self.is_by_queue() && outcome.client.is_some() => true,
-            Some(queue) => self.queues.contains(queue),
-            None => self.request.queue.is_none() && self.request.client.is_none(),
+impl<'r> Pass<'r> {
+    fn new(report: &'r Report<'r>, rows: &'r dyn RowsRead) -> Self {
+        let tariffs = terms::tariffs(
+            rows,
+            (&report.site.tenant, report.site_version),
+            report.request.period,
+        );
+        let mut totals = CdrTotals::default();
+        report.add_rentals(&mut totals, &tariffs);
+        let scope = report
+            .request
+            .scope
+            .row_filter(&report.context.state.read());
+        Self {
+            report,
+            rows,
+            scope,
+            tariffs,
+            calls: 0,
+            categories: BTreeMap::new(),
+            totals,
+        }
+    }
+
+    /// Outcomes count when a call ends, which may be the day after it started.
+    fn starts(&self) -> Range<TimeMs> {
+        let (from, to) = self.report.request.period;
+        from.before(strowger_core::limits::DAY_MS)..to
+    }
+
+    fn read_copy(mut self) -> Result<Self, Box<dyn Error>> {
+        let analytics = &self.report.context.analytics;
+        // The report does not wait for a backfill.
+        if !analytics.progress().pending.is_empty() {
+            return Err("a backfill is pending".into());
+        }
+        analytics
+            .catch_up(limits::OVERVIEW_CATCH_UP)?
+            .require_complete()?;
+        let db = analytics.read()?;
+        digest::scan(&db, self.starts(), |call| self.add_call(&call))?;
+        let calls = self.categories.values().flat_map(|one| &one.calls);
+        if let Some((&first, &last)) = calls.clone().min().zip(calls.max()) {
+            let candidates = digest::calls_with_records(&db, first, last)?;
+            self.add_products(|call| candidates.contains(call));
+        }
+        self.add_segments(|id| digest::segments(&db, id))?;
+        Ok(self)
+    }
+
+    fn read_cdrs(mut self) -> Self {
+        let (rows, tenant, starts) = (self.rows, &self.report.site.tenant, self.starts());
+        let filter = CdrSearchFilter {
+            from: Some(starts.start),
+            to: Some(starts.end),
+            ..CdrSearchFilter::default()
         };
-        for outcome in row.counted_outcomes().iter().filter(is_selected) {
-            let group = outcome.name.split('/').next().unwrap_or_default();
-            let count = |outcomes: &mut Outcomes, name: &str| {
-                *outcomes.entry(name.to_owned()).or_default() += 1
-            };
-            count(&mut totals.outcomes, &outcome.name);
-            for product in facets::products(rows, &self.site, row) {
-                count(totals.products.entry(product).or_default(), group);
+        let mut scan = CdrScan::begin(filter, Order::OldestFirst(None), rows);
+        loop {
+            let flow = scan
+                .next_batch(rows, limits::PAGE_MAX)
+                .iter()
+                .try_for_each(|(_, cdr)| {
+                    self.add_call(&CallDigest::new(cdr, || {
+                        Some(canonical_id(rows, tenant, cdr.customer.clone()?))
+                    }))
+                });
+            if flow.is_break() || scan.next_cursor().is_none() {
+                break;
             }
-            if self.request.sees_segments {
-                for segment in facets::segments(rows, row) {
-                    count(totals.segments.entry(segment).or_default(), group);
+        }
+        self.add_products(|_| true);
+        let Ok(()) = self.add_segments::<Infallible>(|id| {
+            Ok(read_customer(rows, tenant, id)
+                .map(|one| one.standing.segments)
+                .unwrap_or_default())
+        });
+        self
+    }
+
+    fn add_call(&mut self, call: &CallDigest<'_>) -> ControlFlow<()> {
+        let (report, (from, to)) = (self.report, self.report.request.period);
+        let is_in_scope = |scope: &RowFilter| {
+            scope.has_contact(
+                call.call,
+                call.client,
+                &call.routed_queues,
+                call.campaign_queue,
+            )
+        };
+        let client = report.request.client.as_deref();
+        if !self.scope.iter().all(is_in_scope) || client.is_some() && client != call.client {
+            return ControlFlow::Continue(());
+        }
+        self.calls += 1;
+        if self.calls > limits::OVERVIEW_CDRS_MAX {
+            self.categories.clear();
+            return ControlFlow::Break(());
+        }
+        if (from..to).contains(&call.ended_at) {
+            if !report.is_by_queue()
+                || call
+                    .campaign_queue
+                    .is_some_and(|queue| report.queues.contains(&QueueName::from(queue)))
+            {
+                self.add_outbound(call);
+            }
+            self.add_outcomes(call);
+        }
+        if report.is_whole_site() && call.ended_at >= from {
+            self.add_trunks(call, call.started_at >= from);
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn add_outbound(&mut self, call: &CallDigest<'_>) {
+        for fact in &call.outbound {
+            self.totals.outbound.record(*fact);
+            if let Some(campaign) = call.campaign {
+                entry(&mut self.totals.campaigns, campaign).record(*fact);
+            }
+        }
+        if call.dials > 0
+            && let Some(cdr) = read_cdr(self.rows, CallId(call.call))
+        {
+            self.report
+                .add_dials(&mut self.totals.dials, self.rows, &cdr);
+        }
+    }
+
+    fn add_outcomes(&mut self, call: &CallDigest<'_>) {
+        let (report, request) = (self.report, &self.report.request);
+        let is_for_client = request.client.is_some() || request.scope.is_client_scope();
+        let selected = call.outcomes.iter().filter(|outcome| match &outcome.queue {
+            _ if is_for_client && !report.is_by_queue() && outcome.is_direct => true,
+            Some(queue) => report.queues.contains(queue),
+            None => request.queue.is_none() && request.client.is_none(),
+        });
+        for outcome in selected {
+            *entry(&mut self.totals.outcomes, &outcome.name) += 1;
+            let category = entry(
+                &mut self.categories,
+                outcome.name.split('/').next().unwrap_or_default(),
+            );
+            category.calls.push(CallId(call.call));
+            if let Some(customer) = call.customer.as_ref().filter(|_| request.sees_segments) {
+                *category.customers.entry(customer.clone()).or_default() += 1;
+            }
+        }
+    }
+
+    fn add_products(&mut self, may_have_one: impl Fn(&CallId) -> bool) {
+        for (name, category) in &self.categories {
+            for call in category.calls.iter().copied().filter(&may_have_one) {
+                for product in facets::products(self.rows, &self.report.site, call) {
+                    *entry(self.totals.products.entry(product).or_default(), name) += 1;
                 }
+            }
+        }
+    }
+
+    fn add_segments<E>(
+        &mut self,
+        segments: impl Fn(&CustomerId) -> Result<BTreeSet<String>, E>,
+    ) -> Result<(), E> {
+        for (name, category) in &self.categories {
+            for (customer, count) in &category.customers {
+                for segment in segments(customer)? {
+                    *entry(self.totals.segments.entry(segment).or_default(), name) += count;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// A call that started before the period occupies channels, but is not counted.
+    fn add_trunks(&mut self, call: &CallDigest<'_>, is_counted: bool) {
+        let terms = BillingTerms::effective_at(&self.tariffs, call.ended_at);
+        for (index, leg) in call.legs.iter().enumerate() {
+            let trunk = entry(&mut self.totals.trunks, leg.trunk);
+            let is_first = call.legs[..index]
+                .iter()
+                .all(|earlier| earlier.trunk != leg.trunk);
+            trunk.calls += u64::from(is_counted && is_first);
+            trunk.legs.extend(leg.span);
+            let Some(ms) = leg.span.and(leg.connected_ms).filter(|_| is_counted) else {
+                continue;
+            };
+            let (time, cost) = match leg.is_outbound {
+                true => (&mut trunk.outbound_ms, &mut trunk.outbound_cost),
+                false => (&mut trunk.inbound_ms, &mut trunk.inbound_cost),
+            };
+            *time += ms;
+            if let Some(charge) =
+                terms.and_then(|terms| terms.minute_charge(&leg.rated_number, leg.is_outbound, ms))
+            {
+                trunk.billed_minutes += charge.units;
+                *cost = cost.saturating_add(charge.sum());
             }
         }
     }
 }
 
-impl CdrTotals {
-    fn add_outbound(&mut self, row: &CdrRow) {
-        let facts = row.counted.iter().map(|one| one.fact);
-        for fact in
-            facts.filter(|fact| matches!(fact, Fact::Outbound { .. } | Fact::OutboundWrapped(_)))
-        {
-            self.outbound.record(fact);
-            if let Some(campaign) = row.attribution().campaign {
-                self.campaigns
-                    .entry(campaign.to_string())
-                    .or_default()
-                    .record(fact);
-            }
-        }
+/// Like `entry().or_default()`, but allocates only for a new key.
+fn entry<'m, V: Default>(map: &'m mut BTreeMap<String, V>, key: &str) -> &'m mut V {
+    if !map.contains_key(key) {
+        map.insert(key.to_owned(), V::default());
     }
-
-    /// A call that started before the period occupies channels, but is not counted.
-    fn add_trunks(&mut self, row: &CdrRow, is_counted: bool, terms: Option<&BillingTerms>) {
-        let mut seen = Vec::new();
-        for leg in &row.legs {
-            let name = match (leg.transport_role(), &row.trunk) {
-                (LegRole::Trunk(name, _), _) | (LegRole::Caller, Some(name)) => name,
-                _ => continue,
-            };
-            let trunk = self.trunks.entry(name.clone()).or_default();
-            trunk.calls += u64::from(is_counted && !seen.contains(&name));
-            seen.push(name);
-            // A leg that moved to another call is measured there.
-            if row.joined.is_some() {
-                continue;
-            }
-            let ended_at = leg.ended_at.unwrap_or(row.ended_at);
-            trunk.legs.push((leg.started_at, ended_at));
-            let Some(answered_at) = leg.connected_at().filter(|_| is_counted) else {
-                continue;
-            };
-            match leg.target {
-                Some(_) => trunk.outbound_ms += ended_at.since(answered_at),
-                None => trunk.inbound_ms += ended_at.since(answered_at),
-            }
-            if let Some(charge) = terms.and_then(|terms| terms.trunk_charge(row, leg)) {
-                trunk.billed_minutes += charge.units;
-                let cost = if charge.per == PricedUnit::InboundMinute {
-                    &mut trunk.inbound_cost
-                } else {
-                    &mut trunk.outbound_cost
-                };
-                *cost = cost.saturating_add(charge.sum());
-            }
-        }
-    }
+    map.get_mut(key).expect("inserted above")
 }
 
 /// The highest number of concurrent legs in each of these consecutive intervals.

@@ -11,6 +11,7 @@ use strowger_core::crm::merge::canonical_id;
 use strowger_core::crm::record::read_record;
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{Customer, lead};
+use strowger_core::ids::CallId;
 use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
 use strowger_core::statistics::tally::Fact;
@@ -83,7 +84,7 @@ impl Facets {
             && self
                 .product
                 .as_ref()
-                .is_none_or(|id| products(rows, &self.site, row).contains(id))
+                .is_none_or(|id| products(rows, &self.site, row.call).contains(id))
     }
 
     /// Only what the reader is shown can match; repeated searches would reveal anything else.
@@ -145,17 +146,12 @@ pub fn segments(rows: &dyn RowsRead, row: &CdrRow) -> BTreeSet<String> {
 }
 
 /// The products that the call's cases and lead name.
-pub fn products(rows: &dyn RowsRead, site: &Site, row: &CdrRow) -> BTreeSet<String> {
-    let cases = cases_of_call(rows, &row.tenant, row.call);
+pub fn products(rows: &dyn RowsRead, site: &Site, call: CallId) -> BTreeSet<String> {
+    let cases = cases_of_call(rows, &site.tenant, call);
     let of_cases = cases
         .iter()
         .filter_map(|case| case.product(site.case_kind(&case.content.kind)?));
-    let lead = read_record(
-        rows,
-        &row.tenant,
-        &lead::kind(),
-        &lead::id_for_call(row.call),
-    );
+    let lead = read_record(rows, &site.tenant, &lead::kind(), &lead::id_for_call(call));
     let of_lead = lead.and_then(|mut lead| lead.content.fields.remove("product"));
     of_cases
         .map(str::to_owned)

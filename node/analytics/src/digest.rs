@@ -1,0 +1,212 @@
+//! The part of a CDR that the HTML report adds up, which is much cheaper to decode than the CDR.
+//!
+//! It is stored in `calls._digest` as nested JSON arrays, in the order of the fields.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::ops::{ControlFlow, Range};
+
+use rusqlite::{Connection, Error, Result};
+use serde::{Deserialize, Serialize, Serializer};
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::{LegRole, LegRow};
+use strowger_core::crm::lead;
+use strowger_core::ids::{CallId, CustomerId, QueueName};
+use strowger_core::statistics::statement::BillingTerms;
+use strowger_core::statistics::tally::Fact;
+use strowger_core::time::TimeMs;
+
+use crate::tables::format_time;
+
+/// Declares a struct that is serialised without field names.
+macro_rules! positional {
+    ($(#[$doc:meta])* $name:ident<$life:lifetime> { $($(#[$meta:meta])* $field:ident: $type:ty,)+ }) => {
+        $(#[$doc])*
+        #[derive(Deserialize)]
+        pub struct $name<$life> { $($(#[$meta])* pub $field: $type,)+ }
+
+        impl Serialize for $name<'_> {
+            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                ($(&self.$field,)+).serialize(serializer)
+            }
+        }
+    };
+}
+
+positional! {
+    /// A finished call.
+    CallDigest<'a> {
+        /// The number of its ID.
+        call: u64,
+        /// Its start.
+        started_at: TimeMs,
+        /// Its end.
+        ended_at: TimeMs,
+        /// Its client.
+        #[serde(borrow)]
+        client: Option<&'a str>,
+        /// The queues to which it was routed.
+        routed_queues: Vec<&'a str>,
+        /// Its campaign.
+        campaign: Option<&'a str>,
+        /// That campaign's queue.
+        campaign_queue: Option<&'a str>,
+        /// A campaign's dials.
+        dials: u64,
+        /// Its outbound statistics.
+        outbound: Vec<Fact>,
+        /// Its counted outcomes.
+        outcomes: Vec<OutcomeDigest<'a>>,
+        /// Its customer after merges, if it has an outcome.
+        customer: Option<CustomerId>,
+        /// Its trunk legs.
+        legs: Vec<TrunkLeg<'a>>,
+    }
+}
+
+positional! {
+    /// A counted outcome.
+    OutcomeDigest<'a> {
+        /// Its name.
+        #[serde(borrow)]
+        name: Cow<'a, str>,
+        /// The queue for which it counts.
+        queue: Option<QueueName>,
+        /// It counts for the client directly.
+        is_direct: bool,
+    }
+}
+
+positional! {
+    /// A leg on a trunk.
+    TrunkLeg<'a> {
+        /// The trunk.
+        trunk: &'a str,
+        /// When it occupied a channel; `None` if it moved to another call, and is measured there.
+        span: Option<(TimeMs, TimeMs)>,
+        /// The time from its answer.
+        connected_ms: Option<u64>,
+        /// We placed it.
+        is_outbound: bool,
+        /// The number that decides its rate.
+        #[serde(borrow)]
+        rated_number: Cow<'a, str>,
+    }
+}
+
+impl<'a> CallDigest<'a> {
+    /// The digest of a CDR. `customer` resolves merges.
+    pub fn new(cdr: &'a CdrRow, customer: impl FnOnce() -> Option<CustomerId>) -> Self {
+        let (attribution, outcomes) = (cdr.attribution(), cdr.counted_outcomes());
+        let facts = cdr.counted.iter().map(|one| one.fact);
+        Self {
+            call: cdr.call.0,
+            started_at: cdr.started_at,
+            ended_at: cdr.ended_at,
+            client: attribution.client.map(|name| name.as_str()),
+            routed_queues: attribution.routed_queues().map(QueueName::as_str).collect(),
+            campaign: attribution.campaign.map(|name| name.as_str()),
+            campaign_queue: attribution.campaign_queue.map(QueueName::as_str),
+            dials: cdr.dials(),
+            outbound: facts
+                .filter(|fact| matches!(fact, Fact::Outbound { .. } | Fact::OutboundWrapped(_)))
+                .collect(),
+            customer: outcomes.first().and_then(|_| customer()),
+            outcomes: outcomes
+                .into_iter()
+                .map(|one| OutcomeDigest {
+                    name: one.name.into(),
+                    queue: one.queue,
+                    is_direct: one.client.is_some(),
+                })
+                .collect(),
+            legs: cdr
+                .legs
+                .iter()
+                .filter_map(|leg| TrunkLeg::new(cdr, leg))
+                .collect(),
+        }
+    }
+}
+
+impl<'a> TrunkLeg<'a> {
+    fn new(cdr: &'a CdrRow, leg: &'a LegRow) -> Option<Self> {
+        let ((LegRole::Trunk(trunk, _), _) | (LegRole::Caller, Some(trunk))) =
+            (leg.transport_role(), &cdr.trunk)
+        else {
+            return None;
+        };
+        let ended_at = leg.ended_at.unwrap_or(cdr.ended_at);
+        Some(Self {
+            trunk: trunk.as_str(),
+            span: cdr.joined.is_none().then_some((leg.started_at, ended_at)),
+            connected_ms: leg.connected_at().map(|at| ended_at.since(at)),
+            is_outbound: leg.target.is_some(),
+            rated_number: BillingTerms::rated_number(cdr, leg)?.into(),
+        })
+    }
+}
+
+/// Visits the calls that started in a period.
+///
+/// # Errors
+/// SQLite's, also if a backfill is pending.
+pub fn scan(
+    db: &Connection,
+    period: Range<TimeMs>,
+    mut visit: impl FnMut(CallDigest<'_>) -> ControlFlow<()>,
+) -> Result<()> {
+    db.query_row("SELECT 1 FROM _feed WHERE is_complete", [], |_| Ok(()))?;
+    let mut statement =
+        db.prepare("SELECT _digest FROM calls WHERE started_at >= ? AND started_at < ?")?;
+    let mut rows = statement.query([format_time(period.start), format_time(period.end)])?;
+    while let Some(row) = rows.next()? {
+        let digest = serde_json::from_str(row.get_ref(0)?.as_str()?);
+        let digest = digest.map_err(|error| {
+            Error::FromSqlConversionFailure(0, rusqlite::types::Type::Text, error.into())
+        })?;
+        if visit(digest).is_break() {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// The calls from `first` to `last` that have a case or a sales lead, and so may name a product.
+///
+/// # Errors
+/// SQLite's.
+pub fn calls_with_records(
+    db: &Connection,
+    first: CallId,
+    last: CallId,
+) -> Result<BTreeSet<CallId>> {
+    let mut statement = db.prepare(
+        "SELECT call_id FROM case_calls WHERE call_id BETWEEN ?1 AND ?2 UNION ALL
+         SELECT 'call' || substr(record_id, length(?3) + 1) FROM records WHERE kind = ?3 AND record_id BETWEEN ?4 AND ?5",
+    )?;
+    let [first_lead, last_lead] = [first, last].map(|call| lead::id_for_call(call).to_string());
+    let parameters = [
+        first.to_string(),
+        last.to_string(),
+        lead::kind().to_string(),
+        first_lead,
+        last_lead,
+    ];
+    let ids: Vec<String> = statement
+        .query_map(parameters, |row| row.get(0))?
+        .collect::<Result<_>>()?;
+    Ok(ids.iter().filter_map(|id| id.parse().ok()).collect())
+}
+
+/// A customer's current segments.
+///
+/// # Errors
+/// SQLite's.
+pub fn segments(db: &Connection, customer: &CustomerId) -> Result<BTreeSet<String>> {
+    let mut statement =
+        db.prepare_cached("SELECT segment FROM customer_segments WHERE customer_id = ?")?;
+    statement
+        .query_map([customer.as_str()], |row| row.get(0))?
+        .collect()
+}
