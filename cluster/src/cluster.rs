@@ -639,6 +639,7 @@ async fn start(
         machine,
         &config.data_dir,
         outputs.clone(),
+        &config.journal_tables,
     );
     let applier = applier.map_err(unrepairable)?;
     for (node, address) in &identity.seeds {

@@ -8,6 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use strowger_port::Table;
 use strowger_port::time::ClockStep;
 
 use crate::Build;
@@ -79,6 +80,8 @@ pub struct ClusterConfig {
     pub is_own_affair: fn(&[u8]) -> bool,
     /// Encodes a clock step as a command, for a state machine that can step.
     pub encode_step: fn(ClockStep) -> Vec<u8>,
+    /// The tables in the [change journal](crate::journal), apart from the machine's private ones.
+    pub journal_tables: Vec<Table>,
 }
 
 impl ClusterConfig {
@@ -98,6 +101,7 @@ impl ClusterConfig {
             promote: true,
             is_own_affair: |_| false,
             encode_step: |_| Vec::new(),
+            journal_tables: Table::ALL.into(),
         }
     }
 }

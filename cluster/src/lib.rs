@@ -25,6 +25,7 @@
 //! | [`scrub`], [`repair`] | find corruption, and replace a damaged store with the leader's |
 //! | [`copy`] | copies all rows at one entry while the node runs |
 //! | [`log_copy`] | reads committed entries for a continuous backup |
+//! | [`journal`] | the keys of changed rows, for derived copies |
 //! | `wipe` | makes deleted data leave the disk |
 //! | [`offline`] | examines, founds and recovers the data of a stopped node |
 
@@ -46,6 +47,7 @@ pub mod event;
 mod frozen;
 pub mod identity;
 mod intake;
+pub mod journal;
 pub mod limits;
 mod liveness;
 mod lobby;

@@ -316,3 +316,9 @@ pub const WIPE_NOTES_MAX: usize = 10_000;
 
 /// Rows with less than this between them are wiped together, in bytes on disk.
 pub const WIPE_GAP_BYTES: u64 = 64 << 20;
+
+/// The change journal keeps one to two segments of this size. A consumer that falls further behind has to rescan.
+pub const JOURNAL_SEGMENT_BYTES: u64 = 32 << 20;
+
+/// Leader changes across which the journal can verify a consumer's position.
+pub const JOURNAL_LEADERS_MAX: usize = 256;

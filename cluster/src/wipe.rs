@@ -106,6 +106,7 @@ fn rewrite(store: &Arc<Store>, stop: &CancellationToken, upto: u64) -> Result<bo
     let failures = figure(store, "rocksdb.background-errors");
     // The engine does not say whether it has merged files; but it counts what went wrong.
     let failed = || stop.is_cancelled() || figure(store, "rocksdb.background-errors") != failures;
+    crate::journal::wipe(store, upto)?;
     loop {
         let noted = noted(store, limits::WIPE_NOTES_MAX)?;
         if !is_unseen(store, stop) {

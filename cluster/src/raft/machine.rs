@@ -29,6 +29,7 @@ use super::{
 };
 use crate::admission;
 use crate::error::StoreError;
+use crate::journal::JournalWriter;
 use crate::limits;
 use crate::store::keys::{self, GroupId};
 use crate::store::{Family, Overlay, Store, StoredRows, decode, encode};
@@ -87,6 +88,8 @@ pub struct ApplyOutputs {
     /// Last applied index.
     #[default(Arc::new(watch::Sender::new(0)))]
     pub applied: Arc<watch::Sender<u64>>,
+    /// See [`crate::Cluster::journal_head`].
+    pub journal_head: watch::Sender<u64>,
     /// The leader that appended this entry.
     pub last_applied_leader: Arc<Mutex<Option<LeaderId>>>,
     /// Cluster time, which never falls behind the applied entries.
@@ -137,14 +140,21 @@ impl Applier {
         machine: Box<dyn Machine>,
         data_dir: &Path,
         outputs: ApplyOutputs,
+        journal_tables: &[Table],
     ) -> Result<Self, StoreError> {
         let rows = StoredRows::new(store.clone(), group);
+        let tables = journal_tables.iter().copied();
+        let journal = JournalWriter::new(
+            store.clone(),
+            tables.filter(|table| !machine.is_private(*table)),
+        )?;
         let mut worker = Worker {
             store: store.clone(),
             group,
             machine,
             overlay: Overlay::new(rows.clone()),
             rows,
+            journal,
             applied: AppliedPosition::default(),
             held: 0,
             data_dir: data_dir.to_owned(),
@@ -200,6 +210,7 @@ struct Worker {
     machine: Box<dyn Machine>,
     overlay: Overlay,
     rows: StoredRows,
+    journal: JournalWriter,
     applied: AppliedPosition,
     /// Entries that are applied, and whose rows are only in `overlay`.
     held: u64,
@@ -246,6 +257,7 @@ impl Worker {
         };
         self.overlay = Overlay::new(self.rows.clone());
         self.held = 0;
+        self.journal.resume(self.applied.log_id)?;
         self.machine.restore(&self.rows);
         self.check_fault()?;
         self.check_level(&[])?;
@@ -260,6 +272,10 @@ impl Worker {
         let last = self.applied.log_id;
         *self.outputs.last_applied_leader.lock() = last.map(|id| id.leader_id);
         let index = last.map_or(0, |id| id.index);
+        let head = self.journal.head();
+        self.outputs
+            .journal_head
+            .send_if_modified(|known| std::mem::replace(known, head) != head);
         self.outputs.applied.send_replace(index);
     }
 
@@ -317,6 +333,7 @@ impl Worker {
             };
             count += 1;
             self.applied.log_id = Some(entry.log_id());
+            self.journal.on_applied(entry.log_id());
             if let Some(responder) = responder {
                 answers.push((responder, replies));
             }
@@ -366,6 +383,8 @@ impl Worker {
             batch = WriteBatch::with_capacity_bytes(bytes);
         }
         let has_secrets = self.overlay.tables().contains(&Table::Secret);
+        let index = self.applied.log_id.map_or(0, |id| id.index);
+        self.journal.append(&mut batch, &self.overlay, index);
         self.overlay.drain_into(&mut batch);
         let key = keys::internal_row(self.group, APPLIED);
         self.store
@@ -523,6 +542,7 @@ impl Worker {
             let noted = keys::wipe_marker(family, &[]);
             self.store.put(&mut batch, Family::Local, &noted, &[]);
         }
+        self.journal.reset(&mut batch, applied.log_id);
         batch.delete_cf(self.store.family(Family::Local), keys::INSTALLING);
         self.store.write(batch, true)?;
         self.store.bump_secrets_version();

@@ -60,7 +60,7 @@ impl StoreBuilder<Types, LogStore, Applier, tempfile::TempDir> for Builder {
         let log =
             LogStore::open(store.clone(), group, Arc::default()).map_err(|error| failed(&error))?;
         let outputs = ApplyOutputs::default();
-        let applier = Applier::start(store, group, Box::new(Mute), dir.path(), outputs)
+        let applier = Applier::start(store, group, Box::new(Mute), dir.path(), outputs, &[])
             .map_err(|error| failed(&error))?;
         Ok((dir, log, applier))
     }

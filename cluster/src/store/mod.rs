@@ -2,7 +2,7 @@
 //!
 //! Families: `raft` (log, vote, committed, purged; synced), `state` (the contact centre's state
 //! and the applied position, written together), `crm` (history), `crm_idx` (its indexes), `local`
-//! (incarnation, mark of an installation; never leaves the node). Every value has a checksum over
+//! (incarnation, installation marker, change journal; never leaves the node). Every value has a checksum over
 //! family, key and value.
 //!
 //! Invariant: a value that does not match its checksum is never returned. The fault is reported
@@ -32,7 +32,7 @@ use crate::limits;
 pub use checked::{Checksummer, verify_checksum};
 pub use fault::ErrorLatch;
 pub use overlay::Overlay;
-pub use rows::StoredRows;
+pub use rows::{StoredRows, walk_rows};
 pub(crate) use strowger_port::encoding::encode;
 pub use threads::Threads;
 

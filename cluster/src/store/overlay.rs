@@ -28,6 +28,8 @@ struct Written {
 pub struct Overlay {
     stored: StoredRows,
     written: BTreeMap<(Table, Vec<u8>), Written>,
+    /// Rows that were created and deleted again. A node that batched differently has stored them meanwhile.
+    transient: Vec<(Table, Vec<u8>)>,
     /// The tables of these writes.
     tables: Vec<Table>,
     /// Rows whose old versions are to leave the disk.
@@ -44,6 +46,7 @@ impl Overlay {
         Self {
             stored,
             written: BTreeMap::new(),
+            transient: Vec::new(),
             tables: Vec::new(),
             remains: BTreeSet::new(),
             savepoint: 0,
@@ -63,6 +66,11 @@ impl Overlay {
         &self.tables
     }
 
+    /// Every row that was written or deleted.
+    pub(crate) fn touched(&self) -> impl Iterator<Item = &(Table, Vec<u8>)> {
+        self.written.keys().chain(&self.transient)
+    }
+
     /// How many rows are to be written or deleted.
     pub(crate) fn rows(&self) -> usize {
         self.written.len()
@@ -79,6 +87,7 @@ impl Overlay {
         let (mut sealer, mut full) = (Checksummer::default(), Vec::new());
         let mut last = None;
         self.tables.clear();
+        self.transient.clear();
         self.undo.clear();
         for ((table, key), Written { value, .. }) in std::mem::take(&mut self.written) {
             let family = keys::family_of(table);
@@ -135,7 +144,9 @@ impl Overlay {
             Entry::Occupied(mut place) => {
                 row.is_new = place.get().is_new;
                 let replaced = if row.is_new && row.value.is_none() {
-                    place.remove()
+                    let (key, replaced) = place.remove_entry();
+                    self.transient.push(key);
+                    replaced
                 } else {
                     place.insert(row)
                 };

@@ -45,33 +45,14 @@ impl StoredRows {
         prefix: &[u8],
         after: Option<&[u8]>,
     ) -> impl Iterator<Item = Result<Row, StoreError>> + '_ {
-        let family = keys::family_of(table);
-        let full = keys::row(self.group, table, prefix);
-        let mut start = full.clone();
-        if let Some(after) = after {
-            let mut past = keys::row(self.group, table, after);
-            past.push(0);
-            if past > start {
-                start = past;
-            }
-        }
-        let mut options = ReadOptions::default();
-        if let Some(end) = keys::after_prefix(&full) {
-            options.set_iterate_upper_bound(end);
-        }
-        let walk = self.store.db().iterator_cf_opt(
-            self.store.family(family),
-            options,
-            IteratorMode::From(&start, Direction::Forward),
-        );
-        walk.map(move |item| {
-            let (key, sealed) = item?;
-            let value = verify_checksum(family, &key, sealed.into_vec())?;
-            Ok((
-                key.get(keys::ROW_PREFIX..).unwrap_or_default().to_vec(),
-                value,
-            ))
-        })
+        walk_rows(
+            &self.store,
+            self.group,
+            ReadOptions::default(),
+            table,
+            prefix,
+            after,
+        )
     }
 }
 
@@ -103,4 +84,41 @@ impl RowsRead for StoredRows {
     fn secrets_version(&self) -> Option<u64> {
         Some(self.store.secrets_version.load(Ordering::SeqCst))
     }
+}
+
+/// [`StoredRows::walk`] with read options, such as a snapshot.
+pub fn walk_rows<'a>(
+    store: &'a Store,
+    group: GroupId,
+    mut options: ReadOptions,
+    table: Table,
+    prefix: &[u8],
+    after: Option<&[u8]>,
+) -> impl Iterator<Item = Result<Row, StoreError>> + use<'a> {
+    let family = keys::family_of(table);
+    let full = keys::row(group, table, prefix);
+    let mut start = full.clone();
+    if let Some(after) = after {
+        let mut past = keys::row(group, table, after);
+        past.push(0);
+        if past > start {
+            start = past;
+        }
+    }
+    if let Some(end) = keys::after_prefix(&full) {
+        options.set_iterate_upper_bound(end);
+    }
+    let walk = store.db().iterator_cf_opt(
+        store.family(family),
+        options,
+        IteratorMode::From(&start, Direction::Forward),
+    );
+    walk.map(move |item| {
+        let (key, sealed) = item?;
+        let value = verify_checksum(family, &key, sealed.into_vec())?;
+        Ok((
+            key.get(keys::ROW_PREFIX..).unwrap_or_default().to_vec(),
+            value,
+        ))
+    })
 }

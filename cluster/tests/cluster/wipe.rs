@@ -53,6 +53,11 @@ fn deleted_data_leaves_the_disk_of_every_node() {
         all.all(|node| rows(node.cluster()).contains_key(KEY))
     });
     let late = (leader_of(&nodes) + 1) % 3;
+    let before = nodes[late]
+        .cluster()
+        .journal()
+        .expect("readable")
+        .position();
     nodes[late].close();
     let reply = write(nodes[(late + 1) % 3].cluster(), &format!("wipe {KEY}"));
     let index = reply.split_once('@').expect("count and index").1;
@@ -72,6 +77,11 @@ fn deleted_data_leaves_the_disk_of_every_node() {
     let cluster = nodes[late].cluster();
     wait("it is deleted", || *cluster.applied().borrow() >= index);
     assert!(!telling(nodes[late].dir.path()).is_empty());
+    let continues = cluster
+        .journal()
+        .expect("readable")
+        .continues(before.index, before);
+    assert!(!continues, "a snapshot starts a new journal");
     wipes(&nodes[late], index);
     nodes[late].close();
     nodes[late].open(usual);

@@ -1,0 +1,146 @@
+//! Reads the journal together with the rows, at one log position.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use rocksdb::{Direction, Range, ReadOptions, Snapshot};
+use serde::de::DeserializeOwned;
+use strowger_port::{Row, RowsRead, Table};
+
+use super::{HEADER, Header, Position, WIPED, records};
+use crate::StoreError;
+use crate::raft::machine::{APPLIED, AppliedPosition};
+use crate::store::keys::{self, GroupId};
+use crate::store::{Family, Store, decode, verify_checksum, walk_rows};
+
+/// The keys of written or deleted rows.
+pub type ChangedKeys = BTreeMap<Table, BTreeSet<Vec<u8>>>;
+
+/// A snapshot of the store. A failed read fences the node and returns nothing, so call [`Self::check`] before acting
+/// on the rows.
+pub struct JournalView<'a> {
+    store: &'a Store,
+    group: GroupId,
+    snapshot: Snapshot<'a>,
+    header: Header,
+    position: Position,
+    failure: Cell<Option<StoreError>>,
+}
+
+impl<'a> JournalView<'a> {
+    pub(super) fn take(store: &'a Store, group: GroupId) -> Result<Self, StoreError> {
+        let mut view = Self {
+            store,
+            group,
+            snapshot: store.db().snapshot(),
+            header: Header::default(),
+            position: Position::default(),
+            failure: Cell::new(None),
+        };
+        if view.read(Family::Local, keys::INSTALLING)?.is_some() {
+            return Err(StoreError::Format {
+                what: "the rows",
+                why: "a snapshot is being installed".to_owned(),
+            });
+        }
+        let applied: AppliedPosition =
+            view.decoded(Family::State, &keys::internal_row(group, APPLIED))?;
+        view.position = Position::of(applied.log_id);
+        view.header = view.decoded(Family::Local, HEADER)?;
+        view.header.floor = view.header.floor.max(view.decoded(Family::Local, WIPED)?);
+        Ok(view)
+    }
+
+    /// The last entry that the rows reflect.
+    pub fn position(&self) -> Position {
+        self.position
+    }
+
+    /// True if no change after `cursor` is forgotten, and `seen` is an entry that this node has applied.
+    pub fn continues(&self, cursor: u64, seen: Position) -> bool {
+        let mut leaders = self.header.leaders.iter();
+        let first = leaders.rfind(|first| first.index <= seen.index);
+        cursor >= self.header.floor
+            && seen.index <= self.position.index
+            && first.is_some_and(|first| first.leader == seen.leader)
+    }
+
+    /// The rows that changed after `cursor`, in whole batches until there are `limit`, and the next cursor.
+    pub fn changes(&self, cursor: u64, limit: usize) -> (ChangedKeys, u64) {
+        let (mut keys, mut count) = (ChangedKeys::new(), 0);
+        for record in records(self.store, &self.snapshot, cursor + 1, Direction::Forward) {
+            let Some(record) = self.latch(record) else {
+                break;
+            };
+            for (table, key) in record.rows() {
+                count += usize::from(keys.entry(table).or_default().insert(key.to_vec()));
+            }
+            if count >= limit {
+                return (keys, record.index);
+            }
+        }
+        (keys, self.position.index)
+    }
+
+    /// About how many bytes the rows of `table` from `key` on take in the store's files.
+    pub fn bytes_from(&self, table: Table, key: &[u8]) -> u64 {
+        let start = keys::row(self.group, table, key);
+        let end = keys::after_prefix(&keys::row(self.group, table, &[])).unwrap_or_default();
+        let family = self.store.family(keys::family_of(table));
+        let ranges = [Range::new(&start, &end)];
+        let sizes = self.store.db().get_approximate_sizes_cf(family, &ranges);
+        sizes.iter().sum()
+    }
+
+    /// Confirms that all reads so far were complete.
+    ///
+    /// # Errors
+    /// That of the last failed read.
+    pub fn check(&self) -> Result<(), StoreError> {
+        self.failure.take().map_or(Ok(()), Err)
+    }
+
+    fn latch<T>(&self, result: Result<T, StoreError>) -> Option<T> {
+        match result {
+            Ok(value) => Some(value),
+            Err(error) => {
+                self.store.error_latch().raise(&error);
+                self.failure.set(Some(error));
+                None
+            }
+        }
+    }
+
+    fn decoded<T: DeserializeOwned + Default>(
+        &self,
+        family: Family,
+        key: &[u8],
+    ) -> Result<T, StoreError> {
+        match self.read(family, key)? {
+            Some(value) => decode("the journal's position", &value),
+            None => Ok(T::default()),
+        }
+    }
+
+    fn read(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
+        let sealed = self.snapshot.get_cf(self.store.family(family), key)?;
+        sealed
+            .map(|sealed| verify_checksum(family, key, sealed))
+            .transpose()
+    }
+}
+
+impl RowsRead for JournalView<'_> {
+    fn get(&self, table: Table, key: &[u8]) -> Option<Vec<u8>> {
+        self.latch(self.read(keys::family_of(table), &keys::row(self.group, table, key)))?
+    }
+
+    fn scan(&self, table: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
+        let mut options = ReadOptions::default();
+        options.set_snapshot(&self.snapshot);
+        // A backfill must not evict the blocks that calls need.
+        options.fill_cache(!prefix.is_empty());
+        let rows = walk_rows(self.store, self.group, options, table, prefix, after);
+        self.latch(rows.take(limit).collect()).unwrap_or_default()
+    }
+}
