@@ -104,6 +104,8 @@ done <"$work/list" | xargs -0 sha256sum | awk -v work="$work" -v sources="$sourc
         printf '\n%s\n%s\n\n' "--------" "  $(basename "$licence" .LICENSE), in the agent desktop"
         cat "$licence"
     done
+    printf '\n%s\n%s\n\n' "--------" "  SQLite, in libsqlite3-sys"
+    echo "Its authors have dedicated SQLite to the public domain."
     printf '\n%s\n%s\n\n' "--------" "  Numbering plans, derived from libphonenumber's metadata"
     echo "Copyright The Libphonenumber Authors. Licensed under the Apache License 2.0, printed above."
 } | gzip -9n >"$out/libraries.txt.gz"

@@ -433,6 +433,7 @@ impl Node {
             conditions,
             certificates,
         );
+        peers.set_analytics(Arc::clone(&context.analytics));
         if let Some(oidc) = config.oidc.clone() {
             context
                 .logins
@@ -655,6 +656,7 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
     context.spawn_job("provisioning", move |context| {
         provisioning::serve(context, address)
     });
+    start_reporting_feed(context, config);
     context.spawn_job("transcription", strowger_transcription::run);
     if let Some(settings) = config.backup.clone() {
         context.spawn_job("continuous-backup", move |context| {
@@ -694,6 +696,23 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
     context.spawn_job("erasure-wipe", strowger_gdpr::wipe::run);
     context.spawn_job("webhooks", webhooks::run);
     context.spawn_job("crm-writes", connector::write_back::run);
+}
+
+fn start_reporting_feed(context: &Arc<NodeContext>, config: &NodeConfig) {
+    context.spawn_job("reporting-feed", |context| {
+        Arc::clone(&context.analytics).run_sqlite(context.conditions.clone())
+    });
+    context.spawn_job("reporting-maintenance", |context| {
+        Arc::clone(&context.analytics).run_maintenance()
+    });
+    if let Some(postgres) = config.postgres.clone() {
+        context
+            .analytics
+            .configure_postgres(postgres, context.stop.clone());
+        context.spawn_job("reporting-postgres", |context| {
+            Arc::clone(&context.analytics).run_postgres(context.conditions.clone())
+        });
+    }
 }
 
 /// The certificate for HTTPS, which is served everywhere but on loopback.
@@ -744,6 +763,7 @@ pub fn cluster_config(config: &NodeConfig) -> ClusterConfig {
     settings.store_files_max = i32::try_from(files).unwrap_or(i32::MAX);
     settings.is_own_affair = is_proposer_local;
     settings.encode_step = encode_step;
+    settings.journal_tables = strowger_analytics::journal_tables();
     settings
 }
 

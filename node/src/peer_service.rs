@@ -4,6 +4,7 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock, Weak};
 
 use strowger_actors::host::ActorHost;
+use strowger_analytics::Analytics;
 use strowger_cluster::{Cluster, PeerHandler, RequestPriority};
 use strowger_core::encoding;
 use strowger_core::ports::NodeNumber;
@@ -11,8 +12,8 @@ use strowger_platform::blobs::Blobs;
 use strowger_platform::certificate::Certificates;
 use strowger_platform::limits;
 use strowger_platform::peer::{
-    ACTORS, ATTACHMENTS, ActorRequest, BlobChunk, BlobsPresent, EDGE, PeerRequest, SipMessages,
-    status,
+    ACTORS, ATTACHMENTS, ActorRequest, BlobChunk, BlobsPresent, EDGE, PeerRequest, REPORTING,
+    SipMessages, status,
 };
 use strowger_recording::attachments::Attachments;
 use strowger_recording::chunk::ChunkIndex;
@@ -42,6 +43,7 @@ pub struct PeerService {
     voices: OnceLock<Arc<TtsEngine>>,
     signalling: OnceLock<Endpoint>,
     actors: OnceLock<Arc<ActorHost>>,
+    analytics: OnceLock<Arc<Analytics>>,
 }
 
 type Answering<'a> = Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send + 'a>>;
@@ -62,6 +64,7 @@ impl PeerService {
             voices: OnceLock::new(),
             signalling: OnceLock::new(),
             actors: OnceLock::new(),
+            analytics: OnceLock::new(),
         })
     }
 
@@ -99,6 +102,11 @@ impl PeerService {
     /// Sets the signalling of this node. Only the first call counts. Before it, no SIP message is shown.
     pub fn set_signalling(&self, endpoint: Endpoint) {
         let _ = self.signalling.set(endpoint);
+    }
+
+    /// Sets the reporting database of this node. Only the first call counts.
+    pub fn set_analytics(&self, analytics: Arc<Analytics>) {
+        let _ = self.analytics.set(analytics);
     }
 
     /// Sets the actors of this node. Only the first call counts.
@@ -183,6 +191,10 @@ impl PeerHandler for PeerService {
                         encoding::decode(rest).map_err(|_| "unreadable request")?;
                     let host = own.actors.get().ok_or("this node is starting")?;
                     Ok(encoding::encode(&request.execute(host)))
+                }
+                (Some(own), Some((&REPORTING, rest))) => {
+                    let analytics = own.analytics.get().ok_or("this node is starting")?;
+                    Ok(analytics.serve(rest).await)
                 }
                 _ => Err("no such service".to_owned()),
             }

@@ -19,6 +19,7 @@ mod phones;
 mod privacy;
 mod recordings;
 mod records;
+mod reporting_feed;
 mod rights;
 mod say;
 mod segments;
@@ -120,7 +121,8 @@ async fn bench() -> Bench {
     let state = SharedState::checked();
     let wakes = WakeHub::default();
     let machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
-    let settings = ClusterConfig::new(&config.data, bootstrap::cluster_address(&config));
+    let mut settings = ClusterConfig::new(&config.data, bootstrap::cluster_address(&config));
+    settings.journal_tables = strowger_analytics::journal_tables();
     let cluster = tokio::task::spawn_blocking(move || Cluster::open(settings, machine));
     let cluster = cluster.await.expect("no panic").expect("opened");
     let blobs = Blobs::new(&config.data);

@@ -3,8 +3,8 @@
 //!
 //! `packaging/setup.sh databases` installs them.
 
-use std::fs::File;
-use std::os::unix::fs::{MetadataExt, chown};
+use std::fs::{File, Permissions};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -57,6 +57,20 @@ impl Databases {
     /// Makes two empty databases with the programs of [`install`]. MariaDB carries out `at_start` whenever it starts:
     /// a statement on each line.
     pub fn new(programs: PathBuf, at_start: &str) -> Self {
+        let made = Self::postgres_only(programs);
+        std::fs::write(made.path("start.sql"), at_start).expect("the folder is writable");
+        // The names of hosts cannot be looked up in a network of its own.
+        made.run(
+            made.command(Path::new("mariadb-install-db"))
+                .args(["--no-defaults", "--force", "--skip-test-db"])
+                .arg("--auth-root-authentication-method=normal")
+                .arg(format!("--datadir={}", made.path("mariadb").display())),
+        );
+        made
+    }
+
+    /// Makes only PostgreSQL's.
+    pub fn postgres_only(programs: PathBuf) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let own = folder.path().metadata().expect("it was just made").uid();
         if own == 0 {
@@ -71,20 +85,12 @@ impl Databases {
             mariadb_port: free_port(),
             running: Vec::new(),
         };
-        std::fs::write(made.path("start.sql"), at_start).expect("the folder is writable");
         let postgres = ["-A", "trust", "-E", "UTF8", "--no-locale", "--no-sync"];
         made.run(
             made.command(&made.programs.join("initdb"))
                 .args(["-U", "keeper", "-D"])
                 .arg(made.path("postgres"))
                 .args(postgres),
-        );
-        // The names of hosts cannot be looked up in a network of its own.
-        made.run(
-            made.command(Path::new("mariadb-install-db"))
-                .args(["--no-defaults", "--force", "--skip-test-db"])
-                .arg("--auth-root-authentication-method=normal")
-                .arg(format!("--datadir={}", made.path("mariadb").display())),
         );
         made
     }
@@ -153,7 +159,9 @@ impl Databases {
             .arg(format!("--socket={}", self.path("socket").display()))
             .arg(format!("--pid-file={}", self.path("pid").display()))
             .arg(format!("--init-file={}", self.path("start.sql").display()));
-        self.spawn(mariadb, Signal::SIGTERM);
+        if self.path("mariadb").exists() {
+            self.spawn(mariadb, Signal::SIGTERM);
+        }
         eventually(START_MAX, "PostgreSQL can be asked", || {
             let (code, ..) = programs::run(&mut self.client("pg_isready"));
             (code == 0).then_some(())
@@ -179,6 +187,20 @@ impl Databases {
                 .args(["-X", "-q", "-v", "ON_ERROR_STOP=1", "-f"])
                 .arg(file),
         );
+    }
+
+    /// The rows of a PostgreSQL query, as `psql -At` prints them; `None` if it fails.
+    pub fn query(&self, sql: &str) -> Option<String> {
+        let (code, out, _) = programs::run(self.client("psql").args(["-XAtqc", sql]));
+        (code == 0).then(|| out.trim_end().to_owned())
+    }
+
+    /// Writes a private file into PostgreSQL's data directory.
+    pub fn configure(&self, name: &str, content: &str) {
+        let path = self.path("postgres").join(name);
+        std::fs::write(&path, content).expect("the folder is writable");
+        std::fs::set_permissions(&path, Permissions::from_mode(0o600)).expect("our own file");
+        chown(&path, self.is_root.then_some(NOBODY), None).expect("our own file");
     }
 
     /// Ends both.

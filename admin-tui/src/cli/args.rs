@@ -99,6 +99,12 @@ pub enum Verb {
         #[command(subcommand)]
         verb: super::cluster::clock::ClockVerb,
     },
+    /// Reporting database: status, rebuild
+    Reporting {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: super::operations::reporting::ReportingVerb,
+    },
     /// Cluster nodes: list, invite, drain, remove
     Node {
         /// The subcommand.

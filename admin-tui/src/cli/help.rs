@@ -26,7 +26,7 @@ const GROUPS: [(&str, &str); 9] = [
     ("Security", "user token audit ban limit"),
     (
         "Operations",
-        "cluster clock node certificate doctor alarm explain actor events job dead-letter restore",
+        "cluster clock node certificate doctor alarm explain actor events job dead-letter restore reporting",
     ),
 ];
 

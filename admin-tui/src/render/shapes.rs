@@ -58,6 +58,10 @@ shapes! {
     /// An actor.
     ACTOR: ["KIND" "kind", "ID" "id", "NODE" "node", "STATE" "state", "RESTARTS" "restarts"],
         csv ["kind" "id" "node" "state" "restarts"];
+    /// A copy of the reporting database.
+    REPORTING_COPY: ["NODE" "node", "DATABASE" "database", "STATE" "state", "LAG" "lag_ms",
+        "BACKFILL %" "backfill_percent", "BYTES" "bytes", "DETAIL" "detail"],
+        csv ["node" "database" "state" "lag_ms" "backfill_percent" "bytes" "detail"];
     /// A forecast interval.
     CALL_VOLUME: ["START" "start", "CALLS" "calls"], csv ["start" "calls"];
     /// An origin of a backtest.

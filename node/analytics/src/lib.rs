@@ -1,7 +1,14 @@
 //! The reporting database: a derived, disposable copy of the history, for SQL and search.
 
 pub mod digest;
-pub mod feed;
+mod feed;
+mod handle;
+mod health;
+mod postgres;
 pub mod query;
+pub mod sqlite;
 
 pub mod tables;
+
+pub use self::feed::{CopyError, Progress, journal_tables};
+pub use self::handle::{Analytics, PeerRequest};

@@ -46,6 +46,7 @@ mod quality;
 mod queries;
 mod recordings;
 mod records;
+mod reporting_copies;
 mod restore_hold;
 mod reviews;
 mod rights;
@@ -144,6 +145,7 @@ pub use self::records::{
     Kind, KindField, PastChange, PastVersion, Record, RecordLine, RecordPatch, RecordRequest,
     RecordUpload, record_warning,
 };
+pub use self::reporting_copies::{ReportingCopy, ReportingRebuild};
 pub use self::restore_hold::RestoreHold;
 pub use self::reviews::{
     CalibrationResult, NewEvaluation, NewReview, NewReviewComment, NewReviewReply, QualityContext,

@@ -104,6 +104,12 @@ async fn clean(context: &Arc<NodeContext>, upto: u64) -> Result<Option<&'static 
     if !cleaning.await.map_err(|why| why.to_string())?? {
         return Ok(Some("recording audio is pending deletion"));
     }
+    // Before the wipe, which deletes the part of the change journal that the copies need for this.
+    context
+        .analytics
+        .purge(upto)
+        .await
+        .map_err(|why| why.to_string())?;
     // The wipe purges the log. Entries that are not archived yet would leave a gap in the recovery window.
     let mut backup = context.continuous_backup.subscribe();
     let archived =

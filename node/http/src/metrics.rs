@@ -2,6 +2,7 @@
 
 pub mod channels;
 pub mod jobs;
+pub mod reporting;
 
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};

@@ -49,6 +49,12 @@ pub mod code {
     pub const BACKUP_KEY: &str = "SW0116";
     /// A backup could not be restored.
     pub const RESTORE_FAILED: &str = "SW0117";
+    /// A node's reporting database cannot be fed or read.
+    pub const REPORTING_FAILED: &str = "SW1140";
+    /// The reporting database is still backfilling or catching up.
+    pub const REPORTING_INCOMPLETE: &str = "SW1141";
+    /// PostgreSQL is not being fed.
+    pub const REPORTING_POSTGRES: &str = "SW1142";
     /// Continuous backup is behind.
     pub const BACKUP_LAGS: &str = "SW0470";
     /// The archive of a continuous backup has a missing or corrupt object.

@@ -22,6 +22,8 @@ pub const EDGE: u8 = 0;
 pub const ACTORS: u8 = 1;
 /// First byte of a request about the file of an attachment.
 pub const ATTACHMENTS: u8 = 2;
+/// First byte of a request about the reporting database.
+pub const REPORTING: u8 = 9;
 
 /// A request to the actor host of a node.
 #[derive(Serialize, Deserialize)]

@@ -7,6 +7,7 @@ use axum::http::{HeaderValue, Method, StatusCode, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde::de::DeserializeOwned;
+use strowger_analytics::CopyError;
 use strowger_core::state::command::Rejection;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::nearest;
@@ -22,6 +23,12 @@ pub struct ApiError(pub OperatorError);
 impl From<OperatorError> for ApiError {
     fn from(fault: OperatorError) -> Self {
         Self(fault)
+    }
+}
+
+impl From<CopyError> for ApiError {
+    fn from(error: CopyError) -> Self {
+        Self(error.into())
     }
 }
 
@@ -127,6 +134,8 @@ impl ApiError {
             }
             code::NO_QUORUM
             | code::UNAVAILABLE
+            | code::REPORTING_FAILED
+            | code::REPORTING_INCOMPLETE
             | code::BLOB_MAJORITY
             | code::ATTACHMENT_NOT_STORED
             | code::ATTACHMENTS_PENDING

@@ -36,6 +36,7 @@ use strowger_actors::command_client::CommandClient;
 use strowger_actors::hint::Hint;
 use strowger_actors::host::ActorHost;
 use strowger_actors::placement::ActorId;
+use strowger_analytics::Analytics;
 use strowger_cluster::Cluster;
 use strowger_core::call::quality::LiveQuality;
 use strowger_core::ids::{BlobId, LegId, NodeId, RecordingId, TenantId};
@@ -191,6 +192,8 @@ pub struct NodeContext {
     pub commands: CommandClient,
     /// The replicated state.
     pub state: SharedState,
+    /// The reporting database and search index.
+    pub analytics: Arc<Analytics>,
     /// Keys and credentials.
     pub vault: Arc<Vault>,
     /// Sound files.
@@ -339,6 +342,7 @@ impl NodeContext {
                     .unwrap_or_default(),
             ),
             attachments: Attachments::new(&cluster, blobs.store().data_dir()),
+            analytics: Analytics::new(&cluster, &state),
             commands: CommandClient::new(Arc::new(cluster.clone())).gated_by(state.clone()),
             cluster,
             state,

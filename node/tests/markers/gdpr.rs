@@ -83,6 +83,29 @@ async fn export_expiry_and_erasure_follow_the_declarations() {
     assert_erasure(&fixture).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn erasure_and_merge_reach_the_reporting_database() {
+    use crate::reporting_feed::{assert_exact, is_on_disk};
+    let fixture = Fixture::plant("").await;
+    let (context, copy) = (&fixture.bench.context, &fixture.bench.context.analytics);
+    assert_exact(context, copy, "planted");
+    fixture.end_live_calls().await;
+    let [customer, unit] = ["customer", "unit"].map(|name| fixture.variables[2].get(name));
+    let (path, body) = (
+        format!("/v1/customers/{customer}/merge"),
+        json!({"into": format!("{unit}-other")}),
+    );
+    let (status, _, text) = fixture.bench.ask("POST", &path, Some(&body)).await;
+    assert_eq!(status, 200, "{text}");
+    assert_exact(context, copy, "merged");
+    assert!(is_on_disk(copy, SUBJECT.marker));
+    erase(&fixture).await;
+    let applied = *context.cluster.applied().borrow();
+    copy.purge(applied).await.expect("purged");
+    assert!(!is_on_disk(copy, SUBJECT.marker) && is_on_disk(copy, THIRD_PARTY.marker));
+    assert_exact(context, copy, "erased");
+}
+
 /// The export has all of the subject's markers, and nobody else's.
 async fn assert_export(fixture: &Fixture) {
     let stored = fixture.snapshot();
@@ -134,15 +157,8 @@ async fn assert_export(fixture: &Fixture) {
 
 /// An erasure removes all of the subject's markers and nobody else's, and its receipt counts the rows.
 async fn assert_erasure(fixture: &Fixture) {
-    let (before, context) = (fixture.snapshot(), &fixture.bench.context);
-    start_erasure(fixture).await;
-    let job = tokio::spawn(strowger_gdpr::search::run(Arc::clone(context)));
-    let done = context.until(|state| state.erasures.values().all(|row| row.gone_at.is_some()));
-    tokio::time::timeout(Duration::from_secs(60), done)
-        .await
-        .expect("the erasure ends");
-    job.abort();
-    crate::privacy::proposed(&fixture.bench, Command::Tick).await;
+    let before = fixture.snapshot();
+    erase(fixture).await;
     let (receipts, after) = (fixture.bench.get("/v1/erasures").await, fixture.snapshot());
 
     let is_retained =
@@ -184,6 +200,18 @@ async fn assert_erasure(fixture: &Fixture) {
     faults.extend(super::expiry::orphans(&before, &after));
     faults.extend(miscounts(&receipts[0]["tables"], &before, &after));
     assert_none(faults);
+}
+
+async fn erase(fixture: &Fixture) {
+    let context = &fixture.bench.context;
+    start_erasure(fixture).await;
+    let job = tokio::spawn(strowger_gdpr::search::run(Arc::clone(context)));
+    let done = context.until(|state| state.erasures.values().all(|row| row.gone_at.is_some()));
+    tokio::time::timeout(Duration::from_secs(60), done)
+        .await
+        .expect("the erasure ends");
+    job.abort();
+    crate::privacy::proposed(&fixture.bench, Command::Tick).await;
 }
 
 async fn start_erasure(fixture: &Fixture) {

@@ -112,6 +112,7 @@ mod rehearse;
 mod remote_agents;
 mod renewal;
 mod repair;
+mod reporting_database;
 mod reports;
 mod reviews;
 mod roaming;

@@ -16,7 +16,7 @@ const TIERS: &[&[&str]] = &[
     &["core", "cluster", "sip", "media", "strowger"],
     &["actors", "dialplan"],
     &["platform"],
-    &["lookup", "recording", "speech", "statistics"],
+    &["analytics", "lookup", "recording", "speech", "statistics"],
     &["site", "telephony"],
     &["service", "tools", "rehearsal"],
     &["delivery", "jobs"],

@@ -4,6 +4,7 @@ pub mod audio;
 mod connectors;
 mod continuous_backup;
 pub mod reachability;
+mod reporting;
 mod scrub;
 
 use std::collections::BTreeMap;
@@ -115,6 +116,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
     if let Some(extensions) = visible(session, ops::extension_list())? {
         checks.push(phones_log_in(&extensions, &overview.alarms).needs_quorum(&overview.alarms));
     }
+    checks.extend(reporting::run(session));
     checks.extend(connectors::run(session, &overview.alarms)?);
     // Older nodes lack this route.
     if session

@@ -1,7 +1,109 @@
-//! The change feed.
+//! The feed: rereads changed rows, and replaces what they project to in a copy.
+//!
+//! A backfill does the same for ranges of keys, between batches of changes. Both are idempotent, so they may overlap,
+//! and a backfill also corrects a copy in place.
 
-mod projection;
+mod batch;
+mod checkpoint;
+mod error;
+pub(crate) mod limits;
 
-pub use projection::{
-    ColumnSchema, ColumnType, Index, Input, OutputRow, Projection, Source, TableSchema, Value,
-};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::Site;
+use strowger_core::state::SharedState;
+
+pub(crate) use self::batch::{Batch, advance};
+pub(crate) use self::checkpoint::Checkpoint;
+pub use self::checkpoint::Progress;
+pub use self::error::CopyError;
+use crate::tables::{self, TableDecl, Value};
+
+/// The value of the column `_source`: the number of a source table, then a key.
+pub(crate) type SourceKey = Vec<u8>;
+
+/// A source row's key, and its value unless it was deleted.
+pub(crate) type Change = (Vec<u8>, Option<Vec<u8>>);
+
+/// A row of a reporting table.
+pub(crate) type Projected = (SourceKey, Vec<Value>);
+
+/// The rows of a reporting table that are replaced.
+pub(crate) enum Selection {
+    Keys(Vec<SourceKey>),
+    /// From the first key, up to but excluding the second.
+    Range(SourceKey, SourceKey),
+}
+
+/// An open transaction of a copy.
+pub(crate) trait Sink {
+    /// The sources of the rows that have one of `values` in `column`.
+    fn sources_where(
+        &mut self,
+        table: &TableDecl,
+        column: &str,
+        values: &[String],
+    ) -> Result<Vec<SourceKey>, CopyError>;
+
+    fn replace(
+        &mut self,
+        table: &TableDecl,
+        old: &Selection,
+        new: &[Projected],
+    ) -> Result<(), CopyError>;
+
+    /// Called between rows, so that a server does not take a slow batch for a frozen node.
+    fn keep_alive(&mut self) -> Result<(), CopyError> {
+        Ok(())
+    }
+
+    /// The source tables of its search index, if it has one.
+    fn indexed(&self) -> &'static [Table] {
+        &[]
+    }
+
+    /// Updates that index.
+    fn index(&mut self, _: &dyn RowsRead, _: Table, _: &[Change]) -> Result<(), CopyError> {
+        Ok(())
+    }
+}
+
+/// The tables that the cluster has to journal.
+pub fn journal_tables() -> Vec<Table> {
+    sources(crate::search::sources()).into_iter().collect()
+}
+
+fn sources(indexed: &[Table]) -> BTreeSet<Table> {
+    tables::SOURCES.iter().chain(indexed).copied().collect()
+}
+
+/// Read it after the rows, so that it is not older than they are.
+pub(crate) fn current_site(state: &SharedState) -> Option<Arc<Site>> {
+    let state = state.read();
+    state.sites.values().next().map(|row| Arc::clone(&row.site))
+}
+
+/// The DDL of a table's indexes, which both engines accept. `target` is its qualified name.
+pub(crate) fn index_ddl(table: &TableDecl, target: &str, has_column: fn(&str) -> bool) -> String {
+    let by_source = tables::Index::on(&["_source"]);
+    let indexes = table
+        .indexes
+        .iter()
+        .filter(|index| index.columns.iter().copied().all(has_column))
+        .chain([&by_source]);
+    let statements: Vec<String> = indexes
+        .map(|index| {
+            let first = index.columns.first().filter(|_| index.is_sparse);
+            format!(
+                "CREATE INDEX IF NOT EXISTS \"{}_by_{}\" ON {target} (\"{}\"){};",
+                table.name,
+                index.columns.join("_"),
+                index.columns.join("\", \""),
+                first.map_or_else(String::new, |name| format!(" WHERE \"{name}\" IS NOT NULL")),
+            )
+        })
+        .collect();
+    statements.concat()
+}

@@ -15,6 +15,12 @@ operations! {
     /// Acknowledges the active alarms with a code, until they clear, spread or change severity.
     alarm_acknowledge(code): POST "/v1/alarms/{code}/acknowledge" -> _,
         "alarm acknowledge" [All, No, No], Standard, errors [404, 503];
+    /// Lists the copies of the reporting database, with their lag and backfill progress.
+    reporting_status(): GET "/v1/reporting" -> [ReportingCopy],
+        "reporting status" [All, All, No], Standard;
+    /// Starts rebuilding a copy of the reporting database, and returns its status.
+    reporting_rebuild(): POST "/v1/reporting/rebuild" body(ReportingRebuild) -> [ReportingCopy],
+        "reporting rebuild" [No, No, No], Standard, errors [400, 404, 409, 503];
     /// Lists undelivered jobs, dead letters first.
     job_list(): GET "/v1/jobs" query(JobFilter) -> [Job],
         "job list" [No, No, No], Standard, errors [400];

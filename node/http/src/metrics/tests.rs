@@ -188,6 +188,7 @@ fn named(text: &str) -> BTreeSet<&str> {
 fn alerts_and_dashboard_use_metrics_that_exist() {
     let mut exported = sample();
     append_backup_lag(&mut exported, 0);
+    reporting::append(&mut exported, &[]);
     jobs::append(&mut exported, &Default::default());
     channels::append(&mut exported, &Default::default(), Default::default());
     let exported = named(&exported);

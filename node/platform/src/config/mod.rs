@@ -8,6 +8,7 @@ mod archive;
 mod environment;
 pub mod oidc;
 mod outbound;
+pub mod reporting;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -86,6 +87,8 @@ pub struct NodeConfig {
     pub proxy: Option<ProxySettings>,
     /// The identity provider for single sign-on, if there is one.
     pub oidc: Option<oidc::Oidc>,
+    /// The PostgreSQL database that receives the reporting tables, if there is one.
+    pub postgres: Option<reporting::PostgresConfig>,
 }
 
 /// Addresses and ports.
@@ -317,6 +320,9 @@ fn read(
     let mut backup = root.section("backup")?.unwrap_or_else(|| empty("[backup]"));
     let mut proxy = root.section("proxy")?.unwrap_or_else(|| empty("[proxy]"));
     let oidc = root.section("oidc")?.unwrap_or_else(|| empty("[oidc]"));
+    let reporting = root
+        .section("reporting")?
+        .unwrap_or_else(|| empty("[reporting]"));
     let config = NodeConfig {
         file: file.to_owned(),
         id,
@@ -334,6 +340,7 @@ fn read(
         backup: archive::read_backup(&mut backup, folder)?,
         proxy: outbound::read_proxy(&mut proxy, folder)?,
         oidc: oidc::read(oidc, folder)?,
+        postgres: reporting::read(reporting, folder)?,
     };
     listen.finish()?;
     limits.finish()?;

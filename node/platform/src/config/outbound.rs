@@ -15,15 +15,18 @@ use crate::toml_reader::{Located, Section};
 
 type Text = Option<Located<String>>;
 
-fn text(section: &mut Section<'_, '_>, key: &'static str) -> Result<Text, OperatorError> {
+pub(super) fn text(
+    section: &mut Section<'_, '_>,
+    key: &'static str,
+) -> Result<Text, OperatorError> {
     Ok(section.text(key)?.filter(|text| !text.value.is_empty()))
 }
 
-fn invalid(at: &Located<String>, what: &str, next: &str) -> OperatorError {
+pub(super) fn invalid(at: &Located<String>, what: &str, next: &str) -> OperatorError {
     OperatorError::new(code::NODE_FILE_VALUE, what, next).at(at.place.clone())
 }
 
-fn content(file: &Located<String>, folder: &Path) -> Result<String, OperatorError> {
+pub(super) fn content(file: &Located<String>, folder: &Path) -> Result<String, OperatorError> {
     let text = std::fs::read_to_string(folder.join(&file.value)).map_err(|why| {
         invalid(
             file,

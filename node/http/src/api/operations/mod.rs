@@ -5,12 +5,15 @@ pub mod dead_letters;
 pub mod events;
 pub mod health;
 pub mod jobs;
+pub mod reporting;
 pub mod restore_hold;
 
 routes! {
     alarm_list => strowger_service::operations::open_alarms::list,
     events => events::connect,
     alarm_acknowledge => strowger_service::operations::open_alarms::acknowledge,
+    reporting_status => reporting::status,
+    reporting_rebuild => reporting::rebuild,
     job_list => jobs::list,
     job_status => jobs::status,
     job_retry => jobs::retry,

@@ -1,0 +1,39 @@
+//! The check of the reporting database.
+
+use strowger_api::{ReportingCopy, ops};
+
+use super::{Check, Outcome, check};
+use crate::cli::Session;
+
+/// `None` for a scoped login, or a node that lacks the route.
+pub(super) fn run(session: &Session) -> Option<Check> {
+    let copies: Vec<ReportingCopy> = session.client.call(ops::reporting_status()).ok()?;
+    let has = |state: &str| copies.iter().any(|copy| copy.state == state);
+    // No call depends on it.
+    let outcome = if has("failed") || has("behind") {
+        Outcome::Warning
+    } else if has("unknown") {
+        Outcome::Unknown
+    } else {
+        Outcome::Note
+    };
+    let found: Vec<String> = copies.iter().filter_map(finding).collect();
+    Some(
+        check(
+            "reporting database",
+            &found,
+            "at most 10 s behind".to_owned(),
+        )
+        .counts_as(outcome),
+    )
+}
+
+fn finding(copy: &ReportingCopy) -> Option<String> {
+    let what = match copy.state.as_str() {
+        "current" | "standby" => return None,
+        "backfilling" => format!("backfilling, {}% done", copy.backfill_percent?),
+        "behind" => format!("{} s behind", copy.lag_ms? / 1_000),
+        other => copy.detail.as_deref().unwrap_or(other).to_owned(),
+    };
+    Some(format!("{} on {}: {what}", copy.database, copy.node))
+}

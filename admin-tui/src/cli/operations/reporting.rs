@@ -1,0 +1,54 @@
+//! `strowger reporting …`: the status and rebuild of the reporting database.
+
+use clap::Subcommand;
+use serde_json::Value;
+use strowger_api::{ReportingRebuild, ops};
+
+use crate::cli::Session;
+use crate::error::{Exit, Failure};
+use crate::render::{self, shape};
+
+/// Subcommands for the reporting database.
+#[derive(Debug, Subcommand)]
+pub enum ReportingVerb {
+    /// Show the lag and backfill progress of each copy
+    Status,
+    /// Rebuild a node's SQLite file, or PostgreSQL's tables, from the stored history
+    Rebuild {
+        /// The node; by default the one that responds
+        #[arg(long)]
+        node: Option<String>,
+        /// Rewrite PostgreSQL's rows in place; views and grants are kept
+        #[arg(long)]
+        postgres: bool,
+        /// Overwrite another cluster's data, as after a restore
+        #[arg(long, requires = "postgres")]
+        take_over: bool,
+    },
+}
+
+/// Runs a subcommand.
+pub fn run(session: &Session, verb: ReportingVerb) -> Result<Exit, Failure> {
+    match verb {
+        ReportingVerb::Status => session.list(ops::reporting_status(), &shape::REPORTING_COPY),
+        ReportingVerb::Rebuild {
+            node,
+            postgres,
+            take_over,
+        } => {
+            let body = ReportingRebuild {
+                node,
+                postgres,
+                take_over,
+            };
+            let copies: Vec<Value> = session
+                .client
+                .send(ops::reporting_rebuild().json_items(), &body)?;
+            session.print(&render::list(
+                session.output,
+                &shape::REPORTING_COPY,
+                &copies,
+            ))
+        }
+    }
+}

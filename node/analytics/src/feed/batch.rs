@@ -1,0 +1,254 @@
+//! One transaction of the feed: journalled changes first, then a part of the backfill.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Instant;
+
+use strowger_cluster::journal::{ChangedKeys, JournalView};
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::Site;
+
+use super::{
+    Change, Checkpoint, CopyError, Projected, Selection, Sink, SourceKey, limits, sources,
+};
+use crate::tables::{self, Projector};
+
+/// Advances a copy towards `view`, which must continue its checkpoint. False if only the cursor has moved, past no
+/// change. After an error, discard both the transaction and the checkpoint.
+pub(crate) fn advance(
+    sink: &mut dyn Sink,
+    checkpoint: &mut Checkpoint,
+    view: &JournalView<'_>,
+    site: Option<&Site>,
+    may_backfill: bool,
+) -> Result<bool, CopyError> {
+    let (changed, cursor) = view.changes(checkpoint.cursor, limits::BATCH_ROWS);
+    (checkpoint.cursor, checkpoint.seen) = (cursor, view.position());
+    let mut has_written = !changed.is_empty();
+    if let Some(site) = site {
+        let mut batch = Batch::new(sink, checkpoint, view, site);
+        has_written |= !batch.checkpoint.scans.is_empty();
+        batch.apply(changed)?;
+        if may_backfill && cursor == view.position().index {
+            batch.backfill()?;
+        }
+    }
+    if !checkpoint.scans.is_empty() {
+        checkpoint.percent = estimate_percent(view, checkpoint, &sources(sink.indexed()));
+    }
+    view.check()?;
+    Ok(has_written)
+}
+
+pub(crate) struct Batch<'a> {
+    sink: &'a mut dyn Sink,
+    checkpoint: &'a mut Checkpoint,
+    rows: &'a dyn RowsRead,
+    projector: Projector,
+}
+
+impl<'a> Batch<'a> {
+    /// Restarts the backfill if the copy was made by a different projector.
+    pub fn new(
+        sink: &'a mut dyn Sink,
+        checkpoint: &'a mut Checkpoint,
+        rows: &'a dyn RowsRead,
+        site: &Site,
+    ) -> Self {
+        let projector = Projector::new(site);
+        let fingerprint = projector.fingerprint();
+        if checkpoint.projector != fingerprint {
+            checkpoint.projector = fingerprint;
+            let all = sources(sink.indexed()).into_iter();
+            checkpoint.scans = all.map(|table| (table as u8, None)).collect();
+            (checkpoint.scanned, checkpoint.percent) = (0, 0);
+            checkpoint.unreadable.clear();
+        }
+        Self {
+            sink,
+            checkpoint,
+            rows,
+            projector,
+        }
+    }
+
+    /// Scans one batch of rows. True once all scans have finished.
+    pub fn backfill(&mut self) -> Result<bool, CopyError> {
+        let (mut count, mut bytes) = (0, 0);
+        let has_room = |count, bytes| count < limits::BATCH_ROWS && bytes < limits::BATCH_BYTES;
+        let began = Instant::now();
+        while has_room(count, bytes)
+            && began.elapsed() < limits::BATCH_TIME
+            && let Some((number, mut after)) = self.checkpoint.scans.pop_first()
+        {
+            let Some(table) = Table::from_number(number) else {
+                continue;
+            };
+            let successor = |key: &Option<Vec<u8>>| match key {
+                Some(key) => [[number].as_slice(), key, &[0]].concat(),
+                None => vec![number],
+            };
+            let start = successor(&after);
+            // One version of a large site has megabytes.
+            let limit = if table == Table::Site {
+                1
+            } else {
+                limits::SCAN_ROWS
+            };
+            let (mut changes, mut is_done) = (Vec::new(), false);
+            while !is_done && changes.len() < limits::CHUNK_ROWS && has_room(count, bytes) {
+                let page = self.rows.scan(table, &[], after.as_deref(), limit);
+                is_done = page.len() < limit;
+                count += page.len();
+                bytes += page.iter().map(|(_, value)| value.len()).sum::<usize>();
+                after = page.last().map(|(key, _)| key.clone());
+                changes.extend(page.into_iter().map(|(key, value)| (key, Some(value))));
+            }
+            let end = if is_done {
+                vec![number + 1]
+            } else {
+                successor(&after)
+            };
+            self.write(table, &Selection::Range(start, end), &changes)?;
+            self.checkpoint.scanned += changes.len() as u64;
+            if !is_done {
+                self.checkpoint.scans.insert(number, after);
+            }
+        }
+        Ok(self.checkpoint.scans.is_empty())
+    }
+
+    fn apply(&mut self, mut changed: ChangedKeys) -> Result<(), CopyError> {
+        self.add_dependents(&mut changed)?;
+        for (table, mut keys) in changed {
+            if !self.sink.indexed().contains(&table) {
+                keys.retain(|key| is_projected(table, key));
+            }
+            while !keys.is_empty() {
+                let (mut changes, mut bytes) = (Vec::new(), 0);
+                while bytes < limits::BATCH_BYTES
+                    && changes.len() < limits::BATCH_ROWS
+                    && let Some(key) = keys.pop_first()
+                {
+                    self.sink.keep_alive()?;
+                    let value = self.rows.get(table, &key);
+                    bytes += value.as_ref().map_or(0, Vec::len);
+                    changes.push((key, value));
+                }
+                let old = changes.iter().map(|(key, _)| source_key(table, key));
+                self.write(table, &Selection::Keys(old.collect()), &changes)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the source rows whose projection reads a changed row, such as the conversations of a merged customer.
+    fn add_dependents(&mut self, changed: &mut ChangedKeys) -> Result<(), CopyError> {
+        let mut lookups = BTreeMap::new();
+        for (table, keys) in &*changed {
+            for found in keys.iter().flat_map(|key| tables::dependents(*table, key)) {
+                let lookup = lookups.entry((found.table.name, found.column));
+                let (_, values) = lookup.or_insert((found.table, Vec::new()));
+                values.push(found.value);
+            }
+        }
+        for ((_, column), (table, values)) in lookups {
+            for source in self.sink.sources_where(table, column, &values)? {
+                if let Some((number, key)) = source.split_first()
+                    && let Some(table) = Table::from_number(*number)
+                {
+                    changed.entry(table).or_default().insert(key.to_vec());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn write(
+        &mut self,
+        source: Table,
+        old: &Selection,
+        changes: &[Change],
+    ) -> Result<(), CopyError> {
+        let mut new = BTreeMap::<&str, Vec<Projected>>::new();
+        for (key, value) in changes {
+            self.sink.keep_alive()?;
+            let id = source_key(source, key);
+            self.checkpoint.unreadable.remove(&id);
+            let Some(value) = value.as_ref().filter(|_| is_projected(source, key)) else {
+                continue;
+            };
+            let Some(Ok(rows)) = guarded(|| self.projector.project(self.rows, source, key, value))
+            else {
+                self.skip(source, key)?;
+                continue;
+            };
+            for row in rows {
+                new.entry(row.table.name)
+                    .or_default()
+                    .push((id.clone(), row.values));
+            }
+        }
+        for table in tables::fed_by(source) {
+            self.sink
+                .replace(table, old, &new.remove(table.name).unwrap_or_default())?;
+        }
+        if self.sink.indexed().contains(&source) {
+            self.index(source, changes)?;
+        }
+        Ok(())
+    }
+
+    fn index(&mut self, source: Table, changes: &[Change]) -> Result<(), CopyError> {
+        match (
+            guarded(|| self.sink.index(self.rows, source, changes)),
+            changes,
+        ) {
+            (Some(result), _) => result,
+            (None, [(key, _)]) => {
+                self.skip(source, key)?;
+                self.sink.index(self.rows, source, &[(key.clone(), None)])
+            }
+            (None, _) => changes
+                .chunks(1)
+                .try_for_each(|one| self.index(source, one)),
+        }
+    }
+
+    fn skip(&mut self, source: Table, key: &[u8]) -> Result<(), CopyError> {
+        self.checkpoint.unreadable.insert(source_key(source, key));
+        match self.checkpoint.unreadable.len() {
+            count if count > limits::UNREADABLE_MAX => Err(CopyError::Unreadable(count)),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// `None` after a panic or a failed strict read, so that one row cannot stop the feed.
+fn guarded<T>(work: impl FnOnce() -> T) -> Option<T> {
+    catch_unwind(AssertUnwindSafe(work)).ok()
+}
+
+fn is_projected(table: Table, key: &[u8]) -> bool {
+    tables::SOURCES.contains(&table) && tables::is_projected(table, key)
+}
+
+fn source_key(table: Table, key: &[u8]) -> SourceKey {
+    [[table as u8].as_slice(), key].concat()
+}
+
+fn estimate_percent(view: &JournalView<'_>, checkpoint: &Checkpoint, all: &BTreeSet<Table>) -> u8 {
+    let (mut total, mut left) = (0, 0);
+    for table in all {
+        // Rows that are still in memory have no size, and then each table counts the same.
+        total += 1 + view.bytes_from(*table, &[]);
+        if let Some(after) = checkpoint.scans.get(&(*table as u8)) {
+            left += 1 + view.bytes_from(*table, after.as_deref().unwrap_or_default());
+        }
+    }
+    let percent = u64::saturating_sub(total, left) * 100 / u64::max(total, 1);
+    u8::try_from(percent)
+        .unwrap_or(u8::MAX)
+        .max(checkpoint.percent)
+        .min(99)
+}

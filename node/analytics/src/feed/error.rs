@@ -1,0 +1,78 @@
+//! Why a copy cannot be read or written.
+
+use rusqlite::ErrorCode;
+use strowger_cluster::StoreError;
+use strowger_platform::fault::{OperatorError, code};
+
+/// A failure of the feed or of a copy.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum CopyError {
+    /// The backfill has reached this percentage.
+    #[error("the reporting database is still backfilling ({0}% done)")]
+    Backfilling(u8),
+    /// Recent changes are missing.
+    #[error("the reporting database has not caught up with recent changes")]
+    Behind,
+    /// This many source rows are missing.
+    #[error("the reporting database lacks stored rows that cannot be decoded ({0})")]
+    Unreadable(usize),
+    /// The remaining disk space is left to Raft.
+    #[error("the reporting database is paused because disk space is low")]
+    LowDisk,
+    /// The WAL is at its limit.
+    #[error("the reporting database is paused until a long-running query ends")]
+    WalFull,
+    /// The source is unavailable.
+    #[error("cannot feed the reporting database: {0}")]
+    Store(#[from] StoreError),
+    /// The file system failed.
+    #[error("cannot access the reporting database's file: {0}")]
+    Io(#[from] std::io::Error),
+    /// SQLite failed.
+    #[error("the reporting database failed: {0}")]
+    Sqlite(#[from] rusqlite::Error),
+    /// PostgreSQL failed. The text has no password.
+    #[error("PostgreSQL: {0}")]
+    Postgres(String),
+    /// PostgreSQL was fed by the cluster with this ID.
+    #[error(
+        "PostgreSQL has the data of cluster {0}: use another database, or overwrite it with `strowger reporting rebuild --postgres --take-over`"
+    )]
+    OtherCluster(String),
+}
+
+impl CopyError {
+    pub(crate) fn is_corruption(&self) -> bool {
+        let Self::Sqlite(error) = self else {
+            return false;
+        };
+        matches!(
+            error.sqlite_error_code(),
+            Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase)
+        )
+    }
+}
+
+impl From<CopyError> for OperatorError {
+    fn from(error: CopyError) -> Self {
+        let (code, next) = match error {
+            CopyError::Backfilling(_) | CopyError::Behind => (
+                code::REPORTING_INCOMPLETE,
+                "try again later; `strowger reporting status` shows the progress",
+            ),
+            CopyError::Unreadable(_)
+            | CopyError::LowDisk
+            | CopyError::WalFull
+            | CopyError::Store(_)
+            | CopyError::Io(_)
+            | CopyError::Sqlite(_)
+            | CopyError::Postgres(_)
+            | CopyError::OtherCluster(_) => (
+                code::REPORTING_FAILED,
+                "check `strowger reporting status`, or use another node",
+            ),
+        };
+        Self::new(code, error.to_string(), next)
+    }
+}

@@ -1,0 +1,172 @@
+//! [`Analytics`], through which the rest of a node uses its copies.
+
+mod jobs;
+mod peer;
+
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use rusqlite::Connection;
+use strowger_api::ReportingCopy;
+use strowger_cluster::Cluster;
+use strowger_core::ids::NodeId;
+use strowger_core::state::SharedState;
+use strowger_platform::config::reporting::PostgresConfig;
+use tokio::sync::Notify;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+pub use self::peer::PeerRequest;
+use crate::feed::{CopyError, Progress, limits};
+use crate::postgres::PostgresCopy;
+use crate::sqlite::SqliteCopy;
+
+/// The reporting database of a node. Do not call its blocking methods while the state is locked.
+pub struct Analytics {
+    cluster: Cluster,
+    state: SharedState,
+    sqlite: SqliteCopy,
+    postgres: OnceLock<PostgresCopy>,
+    /// Tells the background job of work that no log entry announces.
+    wake: Notify,
+}
+
+impl Analytics {
+    /// The file is created or opened on first use.
+    pub fn new(cluster: &Cluster, state: &SharedState) -> Arc<Self> {
+        Arc::new(Self {
+            sqlite: SqliteCopy::new(cluster.clone(), state.clone()),
+            cluster: cluster.clone(),
+            state: state.clone(),
+            postgres: OnceLock::new(),
+            wake: Notify::new(),
+        })
+    }
+
+    /// Adds the copy in PostgreSQL, which [`Self::run_postgres`] feeds until `stop`.
+    pub fn configure_postgres(&self, config: PostgresConfig, stop: CancellationToken) {
+        self.postgres.get_or_init(|| {
+            PostgresCopy::new(self.cluster.clone(), self.state.clone(), config, stop)
+        });
+    }
+
+    /// The SQLite file, for read-only use after [`Self::catch_up`].
+    pub fn path(&self) -> &Path {
+        self.sqlite.path()
+    }
+
+    /// Feeds the file until it has everything that this node has applied, or until the timeout. Blocks.
+    ///
+    /// # Errors
+    /// If it cannot be fed. A timeout shows in the progress instead.
+    pub fn catch_up(&self, timeout: Duration) -> Result<Progress, CopyError> {
+        let result = self.sqlite.catch_up(timeout);
+        if !result.as_ref().is_ok_and(Progress::is_complete) {
+            self.wake.notify_one();
+        }
+        result
+    }
+
+    /// The file's progress after its last batch.
+    pub fn progress(&self) -> Progress {
+        self.sqlite.health.lock().progress.clone()
+    }
+
+    /// Begins a read transaction on the file as it is. Blocks.
+    ///
+    /// # Errors
+    /// If there is no readable file yet.
+    pub fn read(&self) -> Result<Connection, CopyError> {
+        Ok(self.sqlite.read()?.0)
+    }
+
+    /// Catches up, and runs `query` in one read transaction. `None` if the file is incomplete or fails. Blocks.
+    pub fn read_complete<T>(
+        &self,
+        timeout: Duration,
+        query: impl FnOnce(&Connection) -> rusqlite::Result<T>,
+    ) -> Option<T> {
+        let head = *self.cluster.journal_head().borrow();
+        self.catch_up(timeout).ok()?;
+        let result = self.sqlite.read().and_then(|(db, checkpoint)| {
+            checkpoint.progress(head).require_complete()?;
+            Ok(query(&db)?)
+        });
+        if let Err(error @ CopyError::Sqlite(_)) = &result {
+            tracing::warn!(%error, "cannot read the reporting database");
+            if error.is_corruption() {
+                self.rebuild().ok()?;
+            }
+        }
+        result.ok()
+    }
+
+    /// Deletes the file, and starts its backfill. Blocks.
+    ///
+    /// # Errors
+    /// If it cannot be deleted.
+    pub fn rebuild(&self) -> Result<(), CopyError> {
+        let result = self
+            .sqlite
+            .rebuild("an operator or a failed query asked for it");
+        self.wake.notify_one();
+        result
+    }
+
+    /// Purges the file of what was deleted up to the applied entry `upto`, once PostgreSQL has deleted it too.
+    ///
+    /// # Errors
+    /// If that has to be retried.
+    pub async fn purge(self: &Arc<Self>, upto: u64) -> Result<(), CopyError> {
+        let head = *self.cluster.journal_head().borrow();
+        if let Some(postgres) = self.postgres.get() {
+            let deadline = Instant::now() + limits::PURGE_WAIT;
+            let has_deleted = || {
+                let health = postgres.health.lock();
+                health.progress.index >= head && health.progress.pending.is_empty()
+            };
+            while !has_deleted() {
+                if Instant::now() >= deadline {
+                    return Err(CopyError::Postgres(
+                        "it has not applied the erasure yet".to_owned(),
+                    ));
+                }
+                sleep(limits::BATCH_INTERVAL / 4).await;
+            }
+        }
+        let result = self.blocking(move |own| own.sqlite.purge(upto)).await;
+        self.wake.notify_one();
+        result
+    }
+
+    /// This node's file, and its view of PostgreSQL.
+    pub fn status(&self) -> Vec<ReportingCopy> {
+        let node = NodeId(self.cluster.node());
+        let sqlite = self.sqlite.health.lock().view(node.to_string(), "sqlite");
+        let postgres = self
+            .postgres
+            .get()
+            .map(|copy| copy.health.lock().view(node.to_string(), "postgres"));
+        std::iter::once(sqlite).chain(postgres).collect()
+    }
+
+    async fn blocking<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Self) -> T + Send + 'static,
+    ) -> T {
+        let own = Arc::clone(self);
+        join(tokio::task::spawn_blocking(move || work(&own))).await
+    }
+}
+
+/// Passes a panic on to the supervisor.
+async fn join<T>(task: JoinHandle<T>) -> T {
+    match task.await {
+        Ok(result) => result,
+        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+        // The runtime is shutting down.
+        Err(_) => std::future::pending().await,
+    }
+}

@@ -1,0 +1,117 @@
+//! The background jobs that feed the copies and raise their alarms.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use strowger_cluster::beat::aligned_deadline;
+use strowger_platform::alarms::NodeAlarms;
+use strowger_platform::fault::code;
+use strowger_platform::runtime::SideRuntime;
+use tokio::runtime::Handle;
+use tokio::time::{sleep, sleep_until};
+
+use super::{Analytics, join};
+use crate::feed::{CopyError, limits};
+use crate::postgres::PostgresCopy;
+
+impl Analytics {
+    /// Feeds the SQLite file, for ever.
+    pub async fn run_sqlite(self: Arc<Self>, alarms: NodeAlarms) {
+        // Threads of its own show the feed's CPU time. Without them, it shares the caller's.
+        let side = SideRuntime::strict("reporting-feed");
+        let runtime = side
+            .as_ref()
+            .map_or_else(|_| Handle::current(), |side| side.handle().clone());
+        let mut head = self.cluster.journal_head();
+        loop {
+            self.sqlite
+                .health
+                .lock()
+                .behind_since
+                .get_or_insert_with(Instant::now);
+            sleep_until(aligned_deadline(limits::BATCH_INTERVAL)).await;
+            head.mark_unchanged();
+            if self.drain_sqlite(&runtime, &alarms).await {
+                tokio::select! {
+                    Ok(()) = head.changed() => {}
+                    () = self.wake.notified() => {}
+                    () = sleep(limits::IDLE_INTERVAL) => {}
+                }
+            }
+        }
+    }
+
+    /// Maintains the SQLite file daily, for ever.
+    pub async fn run_maintenance(self: Arc<Self>) {
+        loop {
+            sleep(limits::MAINTENANCE_INTERVAL).await;
+            if let Err(error) = self.blocking(|own| own.sqlite.maintain()).await {
+                tracing::warn!(%error, "cannot maintain the reporting database");
+            }
+        }
+    }
+
+    /// Feeds PostgreSQL, or stands by to do so, for ever.
+    pub async fn run_postgres(self: Arc<Self>, alarms: NodeAlarms) {
+        while let Some(postgres) = self.postgres.get() {
+            let began = Instant::now();
+            let has_more = self
+                .blocking(|own| own.postgres.get().is_some_and(PostgresCopy::step))
+                .await;
+            let alarm = postgres
+                .health
+                .lock()
+                .alarm("PostgreSQL's reporting database");
+            set_alarm(
+                &alarms,
+                code::REPORTING_POSTGRES,
+                alarm,
+                "check the database, and [reporting] in the node file",
+            );
+            if has_more {
+                self.yield_to_calls(began).await;
+            } else {
+                sleep_until(aligned_deadline(limits::BATCH_INTERVAL)).await;
+            }
+        }
+    }
+
+    /// Feeds batches until none is left. False after an error.
+    async fn drain_sqlite(self: &Arc<Self>, runtime: &Handle, alarms: &NodeAlarms) -> bool {
+        loop {
+            let began = Instant::now();
+            let own = Arc::clone(self);
+            let result = join(runtime.spawn(async move { own.sqlite.step() })).await;
+            let alarm = self.sqlite.health.lock().alarm("the reporting database");
+            // The disk and the store have their own alarms.
+            let alarm =
+                alarm.filter(|_| !matches!(result, Err(CopyError::LowDisk | CopyError::Store(_))));
+            set_alarm(
+                alarms,
+                code::REPORTING_FAILED,
+                alarm,
+                "check `strowger reporting status`",
+            );
+            match result {
+                Ok(progress) if !progress.is_current => {}
+                Ok(progress) if progress.has_work() => self.yield_to_calls(began).await,
+                done => return done.is_ok(),
+            }
+        }
+    }
+
+    /// Limits a backfill to a third of a core while there are calls.
+    async fn yield_to_calls(&self, began: Instant) {
+        let has_calls = !self.state.read().calls.is_empty();
+        if has_calls {
+            sleep((began.elapsed() * 2).min(limits::BATCH_INTERVAL)).await;
+        }
+    }
+}
+
+fn set_alarm(alarms: &NodeAlarms, code: &'static str, what: Option<String>, next: &str) {
+    match what {
+        Some(what) => alarms.warning(code, "reporting", what, next),
+        None => alarms.clear(code, "reporting"),
+    }
+}

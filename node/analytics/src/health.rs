@@ -1,0 +1,95 @@
+//! What a node knows about a copy, for its status, metrics and alarm.
+
+use std::time::{Duration, Instant};
+
+use strowger_api::ReportingCopy;
+
+use crate::feed::{CopyError, Progress, limits};
+
+#[derive(Default)]
+pub(crate) struct Health {
+    pub progress: Progress,
+    /// Since when it may lack changes.
+    pub behind_since: Option<Instant>,
+    pub bytes: Option<u64>,
+    /// The node that feeds it, if that is another one.
+    pub other_writer: Option<String>,
+    error: Option<String>,
+}
+
+impl Health {
+    /// Records the outcome of a batch.
+    pub fn record(&mut self, began: Instant, result: &Result<Progress, CopyError>) {
+        self.error = result.as_ref().err().map(ToString::to_string);
+        self.behind_since.get_or_insert(began);
+        if let Ok(progress) = result {
+            self.progress.clone_from(progress);
+            self.behind_since.take_if(|_| progress.is_current);
+        }
+    }
+
+    /// Notes the start of a rebuild. The lag remains, so that repeated failures still raise the alarm.
+    pub fn restart(&mut self) {
+        *self = Self {
+            behind_since: self.behind_since,
+            ..Self::default()
+        };
+    }
+
+    /// The text of its alarm.
+    pub fn alarm(&self, name: &str) -> Option<String> {
+        let lag = self.lag();
+        let failure = self
+            .failure()
+            .filter(|_| self.error.is_none() || lag > limits::LAG_MAX);
+        failure.or_else(|| {
+            (lag > limits::LAG_ALARM)
+                .then(|| format!("{name} is {} minutes behind", lag.as_secs() / 60))
+        })
+    }
+
+    pub fn view(&self, node: String, database: &str) -> ReportingCopy {
+        let Progress {
+            pending,
+            percent,
+            rows,
+            ..
+        } = &self.progress;
+        let (state, detail) = if let Some(failure) = self.failure() {
+            ("failed", Some(failure))
+        } else if self.lag() > limits::LAG_MAX && *percent == 100 {
+            ("behind", None)
+        } else if let Some(writer) = &self.other_writer {
+            ("standby", Some(format!("{writer} is the writer")))
+        } else if *percent < 100 {
+            (
+                "backfilling",
+                pending
+                    .first()
+                    .map(|table| format!("{rows} rows read; now in {table}")),
+            )
+        } else {
+            ("current", None)
+        };
+        ReportingCopy {
+            node,
+            database: database.to_owned(),
+            state: state.to_owned(),
+            lag_ms: u64::try_from(self.lag().as_millis()).ok(),
+            backfill_percent: Some(*percent),
+            bytes: self.bytes,
+            detail,
+        }
+    }
+
+    fn lag(&self) -> Duration {
+        self.behind_since
+            .map_or(Duration::ZERO, |since| since.elapsed())
+    }
+
+    fn failure(&self) -> Option<String> {
+        let skipped = self.progress.skipped;
+        let unreadable = || (skipped > 0).then(|| CopyError::Unreadable(skipped).to_string());
+        self.error.clone().or_else(unreadable)
+    }
+}

@@ -1,0 +1,221 @@
+//! The copy in PostgreSQL, which any configured node can feed.
+//!
+//! Each transaction locks the row of `strowger._feed`, and takes its checkpoint from there. That lock is the fence: a
+//! former writer has no state with which it could overwrite newer rows. The writer's lease only avoids contention.
+
+mod schema;
+mod session;
+mod sink;
+
+use std::time::{Duration, Instant};
+
+use parking_lot::{FairMutex, Mutex};
+use strowger_cluster::Cluster;
+use strowger_core::ids::NodeId;
+use strowger_core::state::SharedState;
+use strowger_platform::config::reporting::PostgresConfig;
+use tokio_postgres::types::Type;
+use tokio_util::sync::CancellationToken;
+
+use self::schema::Catalog;
+use self::session::Session;
+use crate::feed::{self, Checkpoint, CopyError, Progress, limits};
+use crate::health::Health;
+
+pub(crate) struct PostgresCopy {
+    cluster: Cluster,
+    state: SharedState,
+    config: PostgresConfig,
+    stop: CancellationToken,
+    session: FairMutex<Option<Session>>,
+    pub health: Mutex<Health>,
+}
+
+/// The row of `strowger._feed`. Its ages are by the server's clock.
+struct Control {
+    cluster: String,
+    writer: String,
+    since_write: Duration,
+    since_sync: Duration,
+    layout: String,
+    checkpoint: Option<Checkpoint>,
+}
+
+impl PostgresCopy {
+    pub fn new(
+        cluster: Cluster,
+        state: SharedState,
+        config: PostgresConfig,
+        stop: CancellationToken,
+    ) -> Self {
+        Self {
+            cluster,
+            state,
+            config,
+            stop,
+            session: FairMutex::default(),
+            health: Mutex::default(),
+        }
+    }
+
+    /// Feeds one batch, or observes the node that does. True if this node has more to write.
+    pub fn step(&self) -> bool {
+        let began = Instant::now();
+        let outcome = self.transaction(|session| self.feed(session));
+        let mut health = self.health.lock();
+        match outcome {
+            Ok((control, has_more)) => {
+                let progress = control
+                    .checkpoint
+                    .map_or_else(Progress::default, |at| at.progress(0));
+                health.record(began, &Ok(progress));
+                health.behind_since = began.checked_sub(control.since_sync);
+                health.other_writer = Some(control.writer)
+                    .filter(|writer| !writer.is_empty() && *writer != self.node());
+                has_more
+            }
+            Err(error) => {
+                health.record(began, &Err(error));
+                false
+            }
+        }
+    }
+
+    /// Makes the writer rewrite all rows in place. With `take_over`, they may be another cluster's.
+    pub fn resync(&self, take_over: bool) -> Result<(), CopyError> {
+        let cluster = self.cluster.cluster_id().to_string();
+        self.transaction(|session| {
+            schema::bootstrap(session, &cluster)?;
+            if let Some(control) = Control::read(session, "FOR UPDATE")?.filter(|_| !take_over) {
+                control.check_cluster(&cluster)?;
+            }
+            let sql = "UPDATE strowger._feed SET cluster = $1, is_complete = false, layout = '', checkpoint = ''";
+            session.query(sql, &[(&cluster, Type::TEXT)])
+        })?;
+        self.health.lock().restart();
+        Ok(())
+    }
+
+    fn transaction<T>(
+        &self,
+        work: impl FnOnce(&mut Session) -> Result<T, CopyError>,
+    ) -> Result<T, CopyError> {
+        let mut slot = self.session.lock();
+        let mut session = match slot.take() {
+            Some(session) => session,
+            None => Session::connect(&self.config, &self.stop)?,
+        };
+        session.begin()?;
+        let result = work(&mut session)?;
+        session.script("COMMIT")?;
+        *slot = Some(session);
+        Ok(result)
+    }
+
+    fn feed(&self, session: &mut Session) -> Result<(Control, bool), CopyError> {
+        let cluster = self.cluster.cluster_id().to_string();
+        schema::bootstrap(session, &cluster)?;
+        let deleted = || CopyError::Postgres("the row of strowger._feed was deleted".to_owned());
+        let observed = Control::read(session, "")?.ok_or_else(deleted)?;
+        observed.check_cluster(&cluster)?;
+        if self.may_write(&observed)
+            && let Some(mut locked) = Control::read(session, "FOR UPDATE SKIP LOCKED")?
+            && self.may_write(&locked)
+        {
+            locked.check_cluster(&cluster)?;
+            let has_more = self.write(session, &mut locked)?;
+            return Ok((locked, has_more));
+        }
+        Ok((observed, false))
+    }
+
+    fn may_write(&self, control: &Control) -> bool {
+        let is_vacant = control.writer.is_empty() || control.since_write > limits::WRITER_LEASE;
+        (is_vacant || control.writer == self.node())
+            && self.cluster.lease_valid()
+            && self.cluster.unavailable().is_none()
+    }
+
+    fn write(&self, session: &mut Session, control: &mut Control) -> Result<bool, CopyError> {
+        let catalog = Catalog::read(session)?;
+        if catalog.fingerprint() != control.layout {
+            catalog.migrate(session)?;
+            control.layout = Catalog::read(session)?.fingerprint();
+            control.checkpoint = None;
+        }
+        let view = self.cluster.journal()?;
+        let index = view.position().index;
+        let mut checkpoint = match &control.checkpoint {
+            Some(at) if view.continues(at.cursor, at.seen) => at.clone(),
+            // The last writer was ahead of this node, or had written rows that this one still holds back.
+            Some(at) if at.seen.index > index && !self.is_lost(at.seen.index, control) => {
+                return Ok(false);
+            }
+            _ => {
+                tracing::info!("backfilling the reporting database in PostgreSQL");
+                Checkpoint::start(&view)
+            }
+        };
+        let site = feed::current_site(&self.state);
+        feed::advance(session, &mut checkpoint, &view, site.as_deref(), true)?;
+        let progress = checkpoint.progress(index);
+        control.writer = self.node();
+        session.query(
+            "UPDATE strowger._feed SET writer = $1, layout = $2, checkpoint = $3, is_complete = $4,
+                 written_at = clock_timestamp(), synced_at = CASE WHEN $5 THEN now() ELSE synced_at END",
+            &[
+                (&control.writer, Type::TEXT),
+                (&control.layout, Type::TEXT),
+                (&checkpoint.to_json(), Type::TEXT),
+                (&(site.is_some() && checkpoint.is_complete()), Type::BOOL),
+                (&progress.is_current, Type::BOOL),
+            ],
+        )?;
+        if progress.is_current {
+            control.since_sync = Duration::ZERO;
+        }
+        control.checkpoint = Some(checkpoint);
+        Ok(progress.has_work())
+    }
+
+    /// True if the entry at `index` will not reach this node, because `recover` has given it up.
+    fn is_lost(&self, index: u64, control: &Control) -> bool {
+        index > self.cluster.stats().last_log
+            && (self.cluster.is_caught_up_leader() || control.since_write > limits::LOST_LOG_AFTER)
+    }
+
+    fn node(&self) -> String {
+        NodeId(self.cluster.node()).to_string()
+    }
+}
+
+impl Control {
+    fn read(session: &mut Session, lock: &str) -> Result<Option<Self>, CopyError> {
+        let sql = format!(
+            "SELECT cluster, writer, layout, checkpoint,
+                 (extract(epoch FROM clock_timestamp() - written_at) * 1000)::bigint,
+                 (extract(epoch FROM clock_timestamp() - synced_at) * 1000)::bigint
+             FROM strowger._feed {lock}"
+        );
+        let Some(row) = session.query(&sql, &[])?.pop() else {
+            return Ok(None);
+        };
+        // A clock that steps back must not extend the lease.
+        let age = |ms: i64| Duration::from_millis(ms.unsigned_abs());
+        Ok(Some(Self {
+            cluster: row.try_get(0)?,
+            writer: row.try_get(1)?,
+            layout: row.try_get(2)?,
+            checkpoint: Checkpoint::from_json(row.try_get(3)?),
+            since_write: age(row.try_get(4)?),
+            since_sync: age(row.try_get(5)?),
+        }))
+    }
+
+    fn check_cluster(&self, own: &str) -> Result<(), CopyError> {
+        if self.cluster == own {
+            return Ok(());
+        }
+        Err(CopyError::OtherCluster(self.cluster.clone()))
+    }
+}

@@ -1,0 +1,136 @@
+//! The schema `strowger`. Tables are only created and extended, so that users' views, indexes and grants survive.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use tokio_postgres::types::Type;
+
+use super::session::Session;
+use crate::feed::{CopyError, index_ddl};
+use crate::tables::{self, Column, TableDecl};
+
+/// The file number and the columns of each reporting table that exists.
+pub(super) struct Catalog(BTreeMap<String, (u32, Vec<String>)>);
+
+/// Creates the feed's own table and row, if they are missing.
+pub(super) fn bootstrap(session: &mut Session, cluster: &str) -> Result<(), CopyError> {
+    // Unlike `to_regclass`, the catalog's tables show what another node has just committed.
+    let exists =
+        "EXISTS (SELECT FROM pg_tables WHERE schemaname = 'strowger' AND tablename = '_feed')";
+    if session.holds(exists)? && session.holds("EXISTS (SELECT FROM strowger._feed)")? {
+        return Ok(());
+    }
+    if !session.holds("current_setting('server_encoding') = 'UTF8'")? {
+        return Err(CopyError::Postgres(
+            "the database's encoding must be UTF8".to_owned(),
+        ));
+    }
+    session.script("SELECT pg_advisory_xact_lock(hashtext('strowger'))")?;
+    // IF NOT EXISTS would need the privilege even where an administrator has created the schema.
+    if !session.holds("EXISTS (SELECT FROM pg_namespace WHERE nspname = 'strowger')")? {
+        session.script("CREATE SCHEMA strowger")?;
+    }
+    if !session.holds(exists)? {
+        session.script(
+            "CREATE TABLE strowger._feed (
+                 id boolean PRIMARY KEY DEFAULT true CHECK (id),
+                 cluster text NOT NULL,
+                 writer text NOT NULL DEFAULT '',
+                 written_at timestamptz NOT NULL DEFAULT now(),
+                 synced_at timestamptz NOT NULL DEFAULT now(),
+                 is_complete boolean NOT NULL DEFAULT false,
+                 layout text NOT NULL DEFAULT '',
+                 checkpoint text NOT NULL DEFAULT '')",
+        )?;
+    }
+    let insert = "INSERT INTO strowger._feed (cluster) VALUES ($1) ON CONFLICT DO NOTHING";
+    session.query(insert, &[(&cluster, Type::TEXT)]).map(drop)
+}
+
+pub(super) fn qualified(table: &TableDecl) -> String {
+    format!("strowger.\"{}\"", table.name)
+}
+
+/// The public columns, with their positions in a projected row.
+pub(super) fn columns(table: &TableDecl) -> impl Iterator<Item = (usize, &Column)> {
+    table
+        .columns
+        .iter()
+        .enumerate()
+        .filter(|(_, column)| !column.is_internal())
+}
+
+impl Catalog {
+    pub fn read(session: &mut Session) -> Result<Self, CopyError> {
+        let sql = "SELECT relname::text, relfilenode, ARRAY(
+                       SELECT attname::text FROM pg_attribute
+                       WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attname)
+                   FROM pg_class c WHERE relnamespace = 'strowger'::regnamespace AND relkind IN ('r', 'p')";
+        let mut found = BTreeMap::<String, _>::new();
+        for row in session.query(sql, &[])? {
+            found.insert(row.try_get(0)?, (row.try_get(1)?, row.try_get(2)?));
+        }
+        found.retain(|name, _| tables::find(name).is_some());
+        Ok(Self(found))
+    }
+
+    /// Changes when a table is dropped, truncated, altered or restored, or when this version declares it differently.
+    pub fn fingerprint(&self) -> String {
+        static DECLARED: LazyLock<blake3::Hash> = LazyLock::new(|| {
+            let all: String = tables::ALL.iter().map(|table| ddl(table, None)).collect();
+            blake3::hash(all.as_bytes())
+        });
+        blake3::hash(format!("{} {:?}", *DECLARED, self.0).as_bytes()).to_string()
+    }
+
+    /// Adds the missing tables, columns and indexes.
+    pub fn migrate(&self, session: &mut Session) -> Result<(), CopyError> {
+        for table in tables::ALL {
+            let existing = self
+                .0
+                .get(table.name)
+                .map(|(_, columns)| columns.as_slice());
+            if existing.is_some_and(|columns| !columns.iter().any(|name| name == "_source")) {
+                let why = format!(
+                    "table strowger.{} has no column _source: rename or drop it",
+                    table.name
+                );
+                return Err(CopyError::Postgres(why));
+            }
+            session.ddl(&ddl(table, existing))?;
+        }
+        Ok(())
+    }
+}
+
+/// ALTER TABLE waits for all readers, so it is used only for columns that `existing` lacks.
+fn ddl(table: &TableDecl, existing: Option<&[String]>) -> String {
+    let name = qualified(table);
+    let missing: Vec<String> = columns(table)
+        .filter(|(_, column)| {
+            !existing
+                .unwrap_or_default()
+                .iter()
+                .any(|has| has == column.name)
+        })
+        .map(|(_, column)| format!("\"{}\" {}", column.name, column.kind.postgres()))
+        .collect();
+    let comment = |on: String, doc: &str| format!("COMMENT ON {on} IS $doc${doc}$doc$;");
+    let mut statements = vec![
+        match existing {
+            None => format!(
+                "CREATE TABLE {name} ({}, _source bytea NOT NULL);",
+                missing.join(", ")
+            ),
+            Some(_) if missing.is_empty() => String::new(),
+            Some(_) => format!("ALTER TABLE {name} ADD {};", missing.join(", ADD ")),
+        },
+        index_ddl(table, &name, |column| !column.starts_with('_')),
+        comment(format!("TABLE {name}"), table.doc),
+    ];
+    statements.extend(
+        columns(table)
+            .map(|(_, column)| comment(format!("COLUMN {name}.\"{}\"", column.name), column.doc)),
+    );
+    statements.concat()
+}

@@ -1,0 +1,94 @@
+//! Removes the remains of deleted rows from the file, and looks for corruption. The feed continues meanwhile.
+
+use std::fs::File;
+use std::io;
+
+use strowger_platform::disk::DiskSpace;
+
+use super::{SqliteCopy, has_room, truncate_wal};
+use crate::feed::{CopyError, limits};
+use crate::search;
+
+impl SqliteCopy {
+    /// Leaves nothing on disk of the rows that were deleted up to the applied entry `upto`.
+    pub fn purge(&self, upto: u64) -> Result<(), CopyError> {
+        let mut purged = self.purged.lock();
+        if *purged < upto {
+            match self.vacuum() {
+                result @ (Ok(())
+                | Err(CopyError::Behind | CopyError::WalFull | CopyError::Store(_))) => result?,
+                Err(error) => self.rebuild(&format!("it cannot be purged: {error}"))?,
+            }
+            *purged = upto;
+        }
+        Ok(())
+    }
+
+    /// The daily maintenance.
+    pub fn maintain(&self) -> Result<(), CopyError> {
+        let verdict = self.purge_index().and_then(|()| {
+            let (db, _) = self.read()?;
+            Ok(db.query_row("PRAGMA quick_check(1)", (), |row| row.get::<_, String>(0))?)
+        });
+        match verdict {
+            Ok(verdict) if verdict == "ok" => Ok(()),
+            Err(error) if !error.is_corruption() => Err(error),
+            _ => self.rebuild("it failed its integrity check"),
+        }
+    }
+
+    /// `secure_delete` misses the stale cells that page splits leave behind, so the file is rewritten. The new one has
+    /// its own cursor, from which the feed repeats the changes that were made meanwhile.
+    fn vacuum(&self) -> Result<(), CopyError> {
+        if !self.catch_up(limits::PURGE_WAIT)?.is_current {
+            return Err(CopyError::Behind);
+        }
+        self.purge_index()?;
+        self.require_room(self.files.bytes())?;
+        let target = &self.files.vacuumed;
+        self.files.create(target)?;
+        let (reader, _) = self.read()?;
+        reader.execute_batch("COMMIT")?;
+        reader.execute(
+            "VACUUM INTO ?",
+            [target
+                .to_str()
+                .ok_or_else(|| io::Error::from(io::ErrorKind::InvalidFilename))?],
+        )?;
+        drop(reader);
+        File::open(target)?.sync_all()?;
+        let mut slot = self.writer.lock();
+        let replacing = self.replacing.write();
+        *slot = None;
+        self.files.install_vacuumed()?;
+        // Switching to WAL mode needs exclusive access.
+        drop(self.files.open()?);
+        drop(replacing);
+        self.step_locked(&mut slot).map(drop)
+    }
+
+    fn purge_index(&self) -> Result<(), CopyError> {
+        loop {
+            self.require_room(0)?;
+            let mut slot = self.writer.lock();
+            self.discard_if_touched(&mut slot)?;
+            let writer = slot.as_mut().ok_or(CopyError::Behind)?;
+            let purged = search::purge(&writer.db);
+            let truncated = truncate_wal(&writer.db);
+            writer.stamp = self.files.stamp();
+            if truncated.and(purged)? {
+                return Ok(());
+            }
+            if self.files.wal_bytes() > limits::WAL_BACKFILL_BYTES {
+                return Err(CopyError::Behind);
+            }
+        }
+    }
+
+    fn require_room(&self, bytes: u64) -> Result<(), CopyError> {
+        let space = DiskSpace::measure(self.cluster.data_dir())?;
+        has_room(space, bytes)
+            .then_some(())
+            .ok_or(CopyError::LowDisk)
+    }
+}

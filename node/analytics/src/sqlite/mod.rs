@@ -1,0 +1,269 @@
+//! The embedded copy: one SQLite file per node, which is discarded and backfilled whenever it is in doubt.
+//!
+//! The background job and any reader that needs recent changes take turns at the writer's lock, so
+//! all methods block, and must not be called while the state is locked.
+
+mod files;
+mod maintenance;
+mod sink;
+
+use std::path::Path;
+use std::sync::OnceLock;
+use std::time::{Duration, Instant};
+
+use parking_lot::{FairMutex, Mutex, RwLock};
+use rusqlite::Connection;
+use strowger_cluster::Cluster;
+use strowger_cluster::journal::JournalView;
+use strowger_core::cluster::host::DiskStatus;
+use strowger_core::ports::RowsRead;
+use strowger_core::site::Site;
+use strowger_core::state::SharedState;
+use strowger_platform::disk::DiskSpace;
+
+use self::files::{Files, Stamp};
+use self::sink::SqliteSink;
+use crate::feed::{self, Batch, Checkpoint, CopyError, Progress, limits};
+use crate::health::Health;
+
+/// Builds a complete copy of `rows` in memory.
+///
+/// # Errors
+/// If SQLite fails, or a row cannot be decoded.
+pub fn backfill(rows: &dyn RowsRead, site: &Site) -> Result<Connection, CopyError> {
+    let (mut db, mut checkpoint) = (Connection::open_in_memory()?, Checkpoint::default());
+    let transaction = db.transaction()?;
+    transaction.execute_batch(&sink::schema())?;
+    while !Batch::new(&mut SqliteSink(&transaction), &mut checkpoint, rows, site).backfill()? {}
+    checkpoint.progress(0).require_complete()?;
+    sink::save(&transaction, &checkpoint)?;
+    transaction.commit()?;
+    Ok(db)
+}
+
+pub(crate) struct SqliteCopy {
+    cluster: Cluster,
+    state: SharedState,
+    files: Files,
+    /// The cluster and the hash of the schema.
+    identity: OnceLock<String>,
+    writer: FairMutex<Option<Writer>>,
+    /// Keeps a reader from opening one file and the WAL of its successor.
+    replacing: RwLock<()>,
+    /// The log index of the last purge. Locked during one, since it outlives a cancelled job.
+    purged: Mutex<u64>,
+    pub health: Mutex<Health>,
+}
+
+struct Writer {
+    db: Connection,
+    /// It may be ahead of the stored one, by entries that changed no source row.
+    checkpoint: Checkpoint,
+    stamp: Stamp,
+}
+
+impl SqliteCopy {
+    /// Touches no file.
+    pub fn new(cluster: Cluster, state: SharedState) -> Self {
+        Self {
+            files: Files::new(cluster.data_dir()),
+            cluster,
+            state,
+            identity: OnceLock::new(),
+            writer: FairMutex::default(),
+            replacing: RwLock::default(),
+            purged: Mutex::default(),
+            health: Mutex::default(),
+        }
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.files.database
+    }
+
+    pub fn catch_up(&self, timeout: Duration) -> Result<Progress, CopyError> {
+        let deadline = Instant::now() + timeout;
+        let target = self.cluster.journal()?.position().index;
+        loop {
+            let mut progress = match self.writer.try_lock_until(deadline) {
+                Some(mut writer) => self.step_locked(&mut writer)?,
+                None => self.health.lock().progress.clone(),
+            };
+            progress.is_current = progress.index >= target;
+            if !progress.has_work() || Instant::now() >= deadline {
+                return Ok(progress);
+            }
+        }
+    }
+
+    /// Feeds one batch.
+    pub fn step(&self) -> Result<Progress, CopyError> {
+        self.step_locked(&mut self.writer.lock())
+    }
+
+    /// Begins a read transaction.
+    pub fn read(&self) -> Result<(Connection, Checkpoint), CopyError> {
+        let _stable = self.replacing.read();
+        let db = self.files.open_read_only()?;
+        db.execute_batch("BEGIN")?;
+        let checkpoint = sink::load(&db, self.identity())?;
+        Ok((db, checkpoint.ok_or(CopyError::Backfilling(0))?))
+    }
+
+    pub fn rebuild(&self, reason: &str) -> Result<(), CopyError> {
+        self.discard(&mut self.writer.lock(), reason)
+    }
+
+    fn step_locked(&self, slot: &mut Option<Writer>) -> Result<Progress, CopyError> {
+        let began = Instant::now();
+        let result = match self.feed(slot) {
+            Err(error) if error.is_corruption() => self
+                .discard(slot, "it is corrupt")
+                .and_then(|()| self.feed(slot)),
+            result => result,
+        };
+        if let Some(writer) = slot {
+            writer.stamp = self.files.stamp();
+        }
+        let bytes = self.files.bytes();
+        let mut health = self.health.lock();
+        health.bytes = Some(bytes);
+        health.record(began, &result);
+        result
+    }
+
+    fn feed(&self, slot: &mut Option<Writer>) -> Result<Progress, CopyError> {
+        self.discard_if_touched(slot)?;
+        let space = DiskSpace::measure(self.cluster.data_dir())?;
+        if is_full(space) && self.files.bytes() >= limits::EVICT_BYTES_MIN {
+            self.discard(slot, "the disk is full")?;
+        }
+        let head = *self.cluster.journal_head().borrow();
+        let is_idle = slot
+            .as_ref()
+            .is_some_and(|writer| !writer.checkpoint.progress(head).has_work());
+        if !is_idle && !has_room(space, 0) {
+            return Err(CopyError::LowDisk);
+        }
+        let view = self.cluster.journal()?;
+        let (writer, index) = (self.open(slot, &view)?, view.position().index);
+        if writer.checkpoint.seen.index > index {
+            let progress = writer.checkpoint.progress(index);
+            return if progress.has_work() {
+                Err(CopyError::Behind)
+            } else {
+                Ok(progress)
+            };
+        }
+        if self.files.wal_bytes() > limits::WAL_BACKFILL_BYTES {
+            truncate_wal(&writer.db)?;
+        }
+        let wal_bytes = self.files.wal_bytes();
+        if wal_bytes > limits::WAL_BYTES_MAX {
+            return Err(CopyError::WalFull);
+        }
+        let (site, mut checkpoint) = (feed::current_site(&self.state), writer.checkpoint.clone());
+        let may_backfill = wal_bytes <= limits::WAL_BACKFILL_BYTES;
+        let transaction = writer.db.transaction()?;
+        if feed::advance(
+            &mut SqliteSink(&transaction),
+            &mut checkpoint,
+            &view,
+            site.as_deref(),
+            may_backfill,
+        )? {
+            sink::save(&transaction, &checkpoint)?;
+        }
+        transaction.commit()?;
+        writer.checkpoint = checkpoint;
+        Ok(writer.checkpoint.progress(index))
+    }
+
+    /// The writer of a file that the journal can continue, which may be a new one.
+    fn open<'s>(
+        &self,
+        slot: &'s mut Option<Writer>,
+        view: &JournalView<'_>,
+    ) -> Result<&'s mut Writer, CopyError> {
+        let existed = self.files.database.exists();
+        if slot.is_none() && existed {
+            let db = self.files.open()?;
+            let stamp = Stamp::default();
+            *slot = sink::load(&db, self.identity())?.map(|checkpoint| Writer {
+                db,
+                checkpoint,
+                stamp,
+            });
+        }
+        let usable = slot.take().filter(|writer| {
+            let Checkpoint { cursor, seen, .. } = writer.checkpoint;
+            // A power loss can undo applied entries, which the node then applies again.
+            let awaits_replay = || {
+                seen.index > view.position().index && seen.index <= self.cluster.stats().last_log
+            };
+            view.continues(cursor, seen) || awaits_replay()
+        });
+        if let Some(writer) = usable {
+            return Ok(slot.insert(writer));
+        }
+        if existed {
+            self.discard(slot, "its schema or log position does not match")?;
+        }
+        let (mut db, checkpoint) = (self.files.open()?, Checkpoint::start(view));
+        let transaction = db.transaction()?;
+        transaction.execute_batch(&sink::schema())?;
+        transaction.execute("UPDATE _feed SET identity = ?", [self.identity()])?;
+        // Otherwise the first batch saves it, with its scans.
+        if feed::current_site(&self.state).is_none() {
+            sink::save(&transaction, &checkpoint)?;
+        }
+        transaction.commit()?;
+        let stamp = Stamp::default();
+        Ok(slot.insert(Writer {
+            db,
+            checkpoint,
+            stamp,
+        }))
+    }
+
+    /// The writer's cache would hide what another program has done to the files.
+    fn discard_if_touched(&self, slot: &mut Option<Writer>) -> Result<(), CopyError> {
+        if slot
+            .as_ref()
+            .is_none_or(|writer| writer.stamp == self.files.stamp())
+        {
+            return Ok(());
+        }
+        self.discard(slot, "another program changed or deleted its files")
+    }
+
+    fn discard(&self, slot: &mut Option<Writer>, reason: &str) -> Result<(), CopyError> {
+        tracing::info!(reason, "rebuilding the reporting database");
+        let _replacing = self.replacing.write();
+        *slot = None;
+        self.health.lock().restart();
+        Ok(self.files.remove()?)
+    }
+
+    fn identity(&self) -> &str {
+        self.identity.get_or_init(|| {
+            let schema = blake3::hash(sink::schema().as_bytes());
+            format!("{} {schema}", self.cluster.cluster_id())
+        })
+    }
+}
+
+/// Does nothing while a reader needs the WAL.
+fn truncate_wal(db: &Connection) -> rusqlite::Result<()> {
+    db.query_row("PRAGMA wal_checkpoint(TRUNCATE)", (), |_| Ok(()))
+}
+
+fn is_full(space: DiskSpace) -> bool {
+    space.classify(DiskStatus::Fine) == DiskStatus::Full
+}
+
+/// True if writing `bytes` leaves twice the space below which the node refuses calls.
+fn has_room(space: DiskSpace, bytes: u64) -> bool {
+    let free = space.free.saturating_sub(bytes) / 2;
+    !is_full(DiskSpace { free, ..space })
+}

@@ -1,0 +1,32 @@
+//! Metrics of the reporting database.
+
+use strowger_api::ReportingCopy;
+
+use super::{head, hundredths, line, seconds};
+
+/// Appends those of this node's copies.
+pub fn append(out: &mut String, copies: &[ReportingCopy]) {
+    let mut gauge = |name: &str, help: &str, value: fn(&ReportingCopy) -> Option<String>| {
+        head(out, name, "gauge", help);
+        for copy in copies {
+            if let Some(value) = value(copy) {
+                line(out, name, &[("database", &copy.database)], value);
+            }
+        }
+    };
+    gauge(
+        "strowger_reporting_lag_seconds",
+        "Lag of the reporting database.",
+        |copy| copy.lag_ms.map(seconds),
+    );
+    gauge(
+        "strowger_reporting_backfill_ratio",
+        "Estimated progress of its backfill.",
+        |copy| copy.backfill_percent.map(u64::from).map(hundredths),
+    );
+    gauge(
+        "strowger_reporting_bytes",
+        "Size of its SQLite file and WAL.",
+        |copy| copy.bytes.map(|bytes| bytes.to_string()),
+    );
+}

@@ -1,0 +1,199 @@
+//! The node file's `[reporting]` section.
+
+use std::net::IpAddr;
+use std::path::Path;
+
+use percent_encoding::percent_decode_str;
+use rustls_pki_types::CertificateDer;
+use url::Url;
+
+use super::outbound::{content, invalid, text};
+use crate::fault::OperatorError;
+use crate::http_client::parse_ca_certificates;
+use crate::toml_reader::{Located, Section};
+
+/// A PostgreSQL database and its login.
+#[derive(Clone, PartialEq, Eq)]
+pub struct PostgresConfig {
+    /// A host name, an IP address, or the directory of a Unix socket.
+    pub host: String,
+    /// The port.
+    pub port: u16,
+    /// The role.
+    pub user: String,
+    /// Its password.
+    pub password: Option<String>,
+    /// The database.
+    pub database: String,
+    /// TLS is required, and the server's certificate is verified.
+    pub uses_tls: bool,
+    /// The server's CAs; empty = the system's.
+    pub authorities: Vec<CertificateDer<'static>>,
+}
+
+impl std::fmt::Debug for PostgresConfig {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            out,
+            "{}@{}:{}/{}",
+            self.user, self.host, self.port, self.database
+        )
+    }
+}
+
+pub(super) fn read(
+    mut section: Section<'_, '_>,
+    folder: &Path,
+) -> Result<Option<PostgresConfig>, OperatorError> {
+    let url = text(&mut section, "postgres")?;
+    let password_file = text(&mut section, "password_file")?;
+    let ca_file = text(&mut section, "ca_file")?;
+    section.finish()?;
+    let Some(url) = url else {
+        return password_file.or(ca_file).map_or(Ok(None), |key| {
+            Err(invalid(
+                &key,
+                "[reporting] is missing `postgres`",
+                "add it, or remove the section",
+            ))
+        });
+    };
+    let mut config = parse(&url, ca_file.is_some())?;
+    config.password = password_file
+        .map(|file| content(&file, folder))
+        .transpose()?;
+    if let Some(file) = ca_file {
+        if !config.uses_tls {
+            return Err(invalid(
+                &file,
+                "`ca_file` needs TLS",
+                "remove it, or sslmode=disable",
+            ));
+        }
+        config.authorities = parse_ca_certificates(&content(&file, folder)?).unwrap_or_default();
+        if config.authorities.is_empty() {
+            return Err(invalid(
+                &file,
+                "`ca_file` has no certificate",
+                "specify a PEM file",
+            ));
+        }
+    }
+    Ok(Some(config))
+}
+
+/// Errors do not quote the URL, which may have a password.
+fn parse(written: &Located<String>, has_ca: bool) -> Result<PostgresConfig, OperatorError> {
+    let malformed = || {
+        let next = "use a URL such as \"postgresql://USER@HOST:5432/DATABASE\"";
+        invalid(written, "invalid `postgres` URL in [reporting]", next)
+    };
+    let url = Url::parse(&written.value).map_err(|_| malformed())?;
+    if !matches!(url.scheme(), "postgres" | "postgresql") || url.fragment().is_some() {
+        return Err(malformed());
+    }
+    if url.password().is_some() || url.query_pairs().any(|(key, _)| key == "password") {
+        return Err(invalid(
+            written,
+            "the `postgres` URL has a password",
+            "move it to `password_file`",
+        ));
+    }
+    let part = |text: &str| {
+        let decoded = percent_decode_str(text).decode_utf8().ok();
+        decoded
+            .filter(|text| !text.is_empty())
+            .map(String::from)
+            .ok_or_else(malformed)
+    };
+    let host = part(url.host_str().unwrap_or_default().trim_matches(['[', ']']))?;
+    let is_local = host == "localhost"
+        || host.starts_with('/')
+        || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
+    let uses_tls = match url.query() {
+        None => has_ca || !is_local,
+        Some("sslmode=verify-full" | "sslmode=require") => true,
+        Some("sslmode=disable") => false,
+        Some(_) => {
+            let next =
+                "use only sslmode=verify-full or sslmode=disable, with a private CA in `ca_file`";
+            return Err(invalid(
+                written,
+                "unsupported parameter in the `postgres` URL",
+                next,
+            ));
+        }
+    };
+    Ok(PostgresConfig {
+        host,
+        port: url.port().unwrap_or(5_432),
+        user: part(url.username())?,
+        password: None,
+        database: part(url.path().trim_start_matches('/'))?,
+        uses_tls,
+        authorities: Vec::new(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parsed(url: &str) -> Result<PostgresConfig, OperatorError> {
+        parse(
+            &Located {
+                value: url.to_owned(),
+                place: String::new(),
+            },
+            false,
+        )
+    }
+
+    #[test]
+    fn tls_is_the_default_beyond_this_machine() {
+        for (url, expected, uses_tls) in [
+            (
+                "postgresql://a%40b@db.example/x",
+                "a@b@db.example:5432/x",
+                true,
+            ),
+            (
+                "postgres://a@db.example:6/x?sslmode=disable",
+                "a@db.example:6/x",
+                false,
+            ),
+            ("postgres://a@[::1]/x", "a@::1:5432/x", false),
+            (
+                "postgres://a@%2Frun%2Fpostgresql/x",
+                "a@/run/postgresql:5432/x",
+                false,
+            ),
+            (
+                "postgres://a@localhost/x?sslmode=require",
+                "a@localhost:5432/x",
+                true,
+            ),
+        ] {
+            let config = parsed(url).expect(url);
+            assert_eq!(
+                (format!("{config:?}").as_str(), config.uses_tls),
+                (expected, uses_tls)
+            );
+        }
+    }
+
+    #[test]
+    fn bad_url_is_refused_without_quoting_it() {
+        for url in [
+            "host=db password=hunter2",
+            "mysql://a@db/x",
+            "postgres://a:hunter2@db/x",
+            "postgres://a@db/x?password=hunter2",
+            "postgres://a@db/x?sslmode=prefer",
+            "postgres://db/x",
+            "postgres://a@db",
+        ] {
+            assert!(!parsed(url).expect_err(url).to_string().contains("hunter2"));
+        }
+    }
+}

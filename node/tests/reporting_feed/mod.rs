@@ -1,0 +1,203 @@
+//! The SQLite copy equals a fresh backfill, whatever happens to the rows or to its file.
+
+use std::collections::BTreeSet;
+use std::os::unix::fs::PermissionsExt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+use rusqlite::Connection;
+use serde_json::{Value, json};
+use strowger_analytics::{Analytics, sqlite, tables};
+use strowger_service::NodeContext;
+
+use super::{Bench, SITE, bench, upload};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Each row with its number among equal ones.
+fn dump(db: &Connection) -> BTreeSet<(String, usize)> {
+    let mut all = BTreeSet::new();
+    for table in tables::ALL {
+        let mut select = db
+            .prepare(&format!("SELECT * FROM \"{}\"", table.name))
+            .expect("a table");
+        let mut rows = select.query(()).expect("readable");
+        while let Some(row) = rows.next().expect("readable") {
+            let cells: Vec<rusqlite::types::Value> = (0..=table.columns.len())
+                .map(|at| row.get_unwrap(at))
+                .collect();
+            let mut number = 0;
+            while !all.insert((format!("{} {cells:?}", table.name), number)) {
+                number += 1;
+            }
+        }
+    }
+    all
+}
+
+pub fn assert_exact(context: &NodeContext, copy: &Analytics, when: &str) {
+    let (view, fed) = loop {
+        let view = context.cluster.journal().expect("readable");
+        let progress = copy.catch_up(TIMEOUT).expect("fed");
+        assert!(progress.is_complete(), "{when}: {progress:?}");
+        if progress.index == view.position().index {
+            break (view, dump(&copy.read().expect("readable")));
+        }
+    };
+    let site = context
+        .state
+        .read()
+        .sites
+        .values()
+        .next()
+        .cloned()
+        .expect("a site");
+    let fresh = dump(&sqlite::backfill(&view, &site.site).expect("built"));
+    let (stale, missing) = (&fed - &fresh, &fresh - &fed);
+    assert!(
+        !fresh.is_empty() && fed == fresh,
+        "{when}: stale {stale:#?}, missing {missing:#?}"
+    );
+}
+
+pub fn is_on_disk(copy: &Analytics, text: &str) -> bool {
+    // Closing the files in this process would release SQLite's locks.
+    let mut grep = std::process::Command::new("grep");
+    grep.args(["-rqiF", text])
+        .arg(copy.path().parent().expect("a directory"));
+    grep.status().expect("grep runs").success()
+}
+
+async fn send(bench: &Bench, method: &str, path: &str, body: Value) -> Value {
+    let (status, response, text) = bench.ask(method, path, Some(&body)).await;
+    assert_eq!(status, 200, "{path}: {text}");
+    response
+}
+
+async fn with_customers(count: usize) -> Bench {
+    let bench = bench().await;
+    send(&bench, "POST", "/v1/site", upload(SITE, &[], false)).await;
+    for offset in (0..count).step_by(100) {
+        let row = |id| json!({"line": id + 2, "id": format!("C{id:04}"), "name": "Ann", "tags": [], "fields": {}, "numbers": [format!("+861380013{id:04}")]});
+        let rows: Vec<Value> = (offset..count).take(100).map(row).collect();
+        let file = json!({"import": "file", "offset": offset, "last": offset + 100 >= count, "rows": rows, "rejects": []});
+        send(&bench, "POST", "/v1/customers/import", file).await;
+    }
+    bench
+}
+
+fn restart(bench: &Bench) -> Arc<Analytics> {
+    Analytics::new(&bench.context.cluster, &bench.context.state)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fed_copy_equals_a_fresh_backfill() {
+    let bench = with_customers(12).await;
+    let (mut copy, mut accepted) = (restart(&bench), 0);
+    for seed in 0..12 {
+        let mut rng = StdRng::seed_from_u64(seed);
+        for step in 0..12 {
+            let [id, other] = [(); 2].map(|()| format!("C{:04}", rng.random_range(0..12)));
+            let (customer, record) = (
+                format!("/v1/customers/{id}"),
+                format!("/v1/records/purchase/P{id}"),
+            );
+            let (method, path, body) = match rng.random_range(0..12) {
+                0..4 => (
+                    "PUT",
+                    customer,
+                    json!({"name": format!("王 {seed} {step}")}),
+                ),
+                4..8 => ("PUT", record, json!({"customer": other})),
+                8 => ("POST", format!("{customer}/merge"), json!({"into": other})),
+                9 => ("DELETE", customer, json!({})),
+                10 => ("DELETE", record, json!({})),
+                _ => (
+                    "POST",
+                    "/v1/site".to_owned(),
+                    upload(
+                        &format!("{SITE}[[queue]]\nname = 'q{step}x{seed}'\n"),
+                        &[],
+                        false,
+                    ),
+                ),
+            };
+            accepted += usize::from(bench.ask(method, &path, Some(&body)).await.0 == 200);
+            match rng.random_range(0..16) {
+                0 => copy = restart(&bench),
+                1..4 => drop(copy.catch_up(Duration::ZERO).expect("fed")),
+                _ => {}
+            }
+        }
+        assert_exact(&bench.context, &copy, &format!("seed {seed}"));
+    }
+    assert!(accepted > 60, "only {accepted} changes");
+    bench.context.stop.cancel();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backfill_resumes_and_follows_changes_on_both_sides() {
+    let bench = with_customers(1_200).await;
+    let first = restart(&bench).catch_up(Duration::ZERO).expect("fed");
+    assert!(
+        first.pending.contains(&"customer") && !first.is_complete(),
+        "{first:?}"
+    );
+    for (method, id) in [("DELETE", 1), ("PUT", 2), ("DELETE", 1_198), ("PUT", 1_199)] {
+        send(
+            &bench,
+            method,
+            &format!("/v1/customers/C{id:04}"),
+            json!({"name": "Bob"}),
+        )
+        .await;
+    }
+    let copy = restart(&bench);
+    let second = copy.catch_up(Duration::ZERO).expect("fed");
+    assert!(second.rows > first.rows, "{first:?}, then {second:?}");
+    assert_exact(&bench.context, &copy, "resumed");
+    bench.context.stop.cancel();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_or_damaged_file_is_rebuilt() {
+    let bench = with_customers(3).await;
+    let (context, path) = (&bench.context, bench.context.analytics.path());
+    for is_running in [true, false] {
+        for content in [None, Some(Vec::new()), Some(vec![7; 9_000])] {
+            let mut copy = restart(&bench);
+            copy.catch_up(TIMEOUT).expect("fed");
+            if !is_running {
+                copy = restart(&bench);
+            }
+            match content {
+                Some(bytes) => std::fs::write(path, bytes),
+                None => std::fs::remove_dir_all(path.parent().expect("a directory")),
+            }
+            .expect("writable");
+            assert_exact(context, &copy, "damaged");
+        }
+    }
+    // The journal loses a change that the file has not seen.
+    send(&bench, "DELETE", "/v1/customers/C0001", json!({})).await;
+    let applied = *context.cluster.applied().borrow();
+    while !context.cluster.wipe(applied).await.expect("writable") {}
+    assert_exact(context, &context.analytics, "after a gap");
+
+    let started = send(&bench, "POST", "/v1/reporting/rebuild", json!({})).await;
+    assert!(
+        started[0]["state"] == "backfilling" && !path.exists(),
+        "{started}"
+    );
+    assert_exact(context, &context.analytics, "rebuilt");
+    assert_eq!(bench.get("/v1/reporting").await[0]["state"], "current");
+    for file in [path.to_owned(), path.with_extension("db-wal")] {
+        assert_eq!(
+            file.metadata().expect("a file").permissions().mode() & 0o077,
+            0
+        );
+    }
+    context.stop.cancel();
+}

@@ -1,0 +1,179 @@
+//! The reporting database in Debian's PostgreSQL stays exact through failures of nodes and of the server.
+
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use serde_json::json;
+use strowger_tests::cluster::{Cluster, node_number};
+use strowger_tests::databases::{self, Databases};
+use strowger_tests::poll::eventually;
+use strowger_tests::programs;
+
+const SOON: Duration = Duration::from_secs(60);
+const NAMES: &str = "SET ROLE bi; SELECT string_agg(name, ' ' ORDER BY name) FROM public.names";
+const DASHBOARD: &str =
+    "CREATE VIEW public.names WITH (security_invoker) AS SELECT name FROM strowger.customers;
+    GRANT USAGE ON SCHEMA strowger TO bi; GRANT SELECT ON strowger.customers, public.names TO bi;";
+
+/// Starts a server that requires TLS and a password of the nodes, and returns their settings.
+fn start_server(server: &mut Databases) -> Vec<(String, String)> {
+    let tls = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate");
+    server.configure("server.crt", &tls.cert.pem());
+    server.configure("server.key", &tls.signing_key.serialize_pem());
+    server.configure("postgresql.auto.conf", "ssl = on\n");
+    server.configure(
+        "pg_hba.conf",
+        "host all keeper all trust\nhostssl all strowger all scram-sha-256\n",
+    );
+    server.configure("secret", "p@ss word\n");
+    server.start();
+    server.fill("CREATE ROLE strowger LOGIN PASSWORD 'p@ss word'; CREATE ROLE bi; GRANT CREATE ON DATABASE postgres TO strowger;");
+    let file = |name| server.path("postgres").join(name).display().to_string();
+    let url = format!(
+        "postgresql://strowger@127.0.0.1:{}/postgres",
+        server.postgres_port()
+    );
+    let settings = [
+        ("POSTGRES", url),
+        ("PASSWORD_FILE", file("secret")),
+        ("CA_FILE", file("server.crt")),
+    ];
+    settings
+        .map(|(key, value)| (format!("STROWGER__REPORTING__{key}"), value))
+        .into()
+}
+
+fn run(cluster: &Cluster, node: u64, arguments: &[&str]) {
+    eventually(SOON, &arguments.join(" "), || {
+        let mut client = cluster.client();
+        client
+            .args(["--api", cluster.api(node).base()])
+            .args(arguments);
+        (programs::run(&mut client).0 == 0).then_some(())
+    });
+}
+
+fn add(cluster: &Cluster, node: u64, name: &str) {
+    let file = cluster.site_folder().join("customers.csv");
+    let number = name.as_bytes()[0];
+    std::fs::write(
+        &file,
+        format!("id,name,number\n{name},{name},+49305550{number}\n"),
+    )
+    .expect("writable");
+    run(
+        cluster,
+        node,
+        &["customer", "import", &file.to_string_lossy()],
+    );
+}
+
+fn expect(server: &Databases, sql: &str, rows: &str) {
+    eventually(SOON, &format!("{sql} returns {rows}"), || {
+        server.query(sql).filter(|found| found == rows)
+    });
+}
+
+fn writer(server: &Databases) -> u64 {
+    node_number(&json!(server.query("SELECT writer FROM strowger._feed"))).expect("a node")
+}
+
+fn expect_alarm(cluster: &Cluster, expected: bool) {
+    eventually(SOON, "the alarm changes", || {
+        let alarms = cluster.api(1).list("/v1/alarms")?;
+        (alarms.iter().any(|alarm| alarm["code"] == "SW1142") == expected).then_some(())
+    });
+}
+
+#[test]
+#[ignore = "make test-long PART=interop"]
+fn postgres_is_exact_after_failover_outage_and_data_loss() {
+    let Some(programs) = databases::install() else {
+        return;
+    };
+    let mut prepared = None;
+    let mut cluster = Cluster::start_in("basic.toml", |_| {
+        let mut server = Databases::postgres_only(programs);
+        let settings = start_server(&mut server);
+        prepared = Some((server, settings.clone()));
+        settings
+    });
+    let (mut server, settings) = prepared.expect("the server has started");
+    expect(&server, "SELECT is_complete FROM strowger._feed", "t");
+    server.fill(DASHBOARD);
+    add(&cluster, 1, "Ann");
+    expect(&server, NAMES, "Ann");
+    let version = "SELECT xmin FROM strowger.customers WHERE name = 'Ann'";
+    let unchanged = server.query(version);
+
+    let killed = writer(&server);
+    cluster.kill(killed);
+    add(&cluster, killed % 3 + 1, "Bob");
+    expect(&server, NAMES, "Ann Bob");
+    let variables: Vec<_> = settings
+        .iter()
+        .map(|(key, value)| (key.as_str(), value.as_str()))
+        .collect();
+    cluster.restart_with(killed, &variables);
+    let frozen = writer(&server);
+    cluster.signal(frozen, Signal::SIGSTOP);
+    add(&cluster, frozen % 3 + 1, "Cai");
+    expect(&server, NAMES, "Ann Bob Cai");
+    cluster.signal(frozen, Signal::SIGCONT);
+
+    server.stop();
+    add(&cluster, killed, "Dan");
+    run(&cluster, killed, &["customer", "erase", "Bob", "--yes"]);
+    let merged = cluster
+        .api(killed)
+        .post("/v1/customers/Cai/merge", &json!({"into": "Dan"}));
+    assert_eq!(merged.expect("a response").status, 200);
+    expect_alarm(&cluster, true);
+    assert!(cluster.command(&["doctor"]).1.contains("postgres on "));
+    server.start();
+    expect(&server, NAMES, "Ann Dan");
+    expect_alarm(&cluster, false);
+    assert_eq!(server.query(version), unchanged, "no backfill was needed");
+    let rebuilt = |line: &serde_json::Value| line.to_string().contains("rebuilding the reporting");
+    assert!(
+        !cluster.log(killed).iter().any(rebuilt),
+        "SQLite resumes after a crash"
+    );
+
+    repairs_the_database(&cluster, &server);
+    assert!(cluster.panics().is_empty());
+}
+
+fn repairs_the_database(cluster: &Cluster, server: &Databases) {
+    server.fill("TRUNCATE strowger.customers;");
+    expect(server, NAMES, "Ann Dan");
+
+    server.fill(
+        "UPDATE strowger._feed SET cluster = 'other';
+         UPDATE strowger.customers SET name = 'Zed', _source = _source || 'x'::bytea;",
+    );
+    let (code, _, error) = cluster.command(&["reporting", "rebuild", "--postgres"]);
+    assert!(code == 1 && error.contains("--take-over"), "{error}");
+    add(cluster, 1, "Eve");
+    eventually(SOON, "all nodes refuse it", || {
+        let copies = cluster.command_list(&["reporting", "status"]);
+        (copies
+            .iter()
+            .filter(|copy| copy["state"] == "failed")
+            .count()
+            == 3)
+            .then_some(())
+    });
+    expect(server, NAMES, "Zed Zed");
+    run(
+        cluster,
+        1,
+        &["reporting", "rebuild", "--postgres", "--take-over"],
+    );
+    expect(server, NAMES, "Ann Dan Eve");
+
+    eventually(SOON, "the drop wins any deadlock", || {
+        server.query("DROP SCHEMA strowger CASCADE")
+    });
+    expect(server, "SELECT count(*) FROM strowger.customers", "3");
+}
