@@ -3,7 +3,7 @@
 
 SHELL := /bin/bash
 .DEFAULT_GOAL := build
-.PHONY: build demo package test test-long sim sim-bugs decisions chaos soak upgrade bench bench-audio show
+.PHONY: build demo package test test-long sim sim-bugs decisions chaos soak upgrade bench bench-audio bench-history show
 .PHONY: lint standalone doc licenses check screenshots fixtures golden fuzz fuzz-api test-build
 
 # Release builds link RocksDB from source, statically; debug builds may use the prebuilt library.
@@ -158,6 +158,15 @@ bench:
 	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \
 	    $(RUN) cargo bench --locked -p strowger-tests -p strowger-media --bench figures \
 	    $(if $(ONLY),-- $(ONLY))
+
+# Search, GDPR requests and reports on two synthetic stores, and call setup meanwhile; fails if a ratio misses its
+# target. FROM=COMMIT or FROM_DIR adds a baseline. For the other variables, see docs/reference/history-benchmark.md.
+bench-history:
+	@packaging/setup.sh bench
+	@packaging/setup.sh imap
+	from=$(if $(FROM),$$(packaging/programs-of.sh "$(FROM)" "$(OUT)"),"$(abspath $(FROM_DIR))") && $(BUILD) && \
+	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" STORES="$(abspath $(or $(STORES),$(OUT)/history))" \
+	    $(RUN) cargo bench --locked -p strowger-tests -p strowger-media --bench history
 
 # PESQ scores of recordings, transcoding and conferences on impaired networks; fails if one misses its
 # target. FROM=COMMIT adds that commit's scores in parentheses.

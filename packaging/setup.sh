@@ -46,7 +46,7 @@ test_packages=(
     libspandsp-dev ghostscript libtiff-tools poppler-utils
     oathtool tinyproxy-bin certbot pebble openssl python3-aiosmtpd python3-oauthlib
 )
-bench_packages=(tshark)
+bench_packages=(sqlite3 tshark)
 tuning_packages=(sip-tester iproute2)
 machines_packages=(debootstrap systemd-container iproute2)
 transfers_packages=(linphone-cli python3-venv)

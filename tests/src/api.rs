@@ -33,8 +33,13 @@ pub struct Answer {
 impl Api {
     /// The interface at `base` (`http://127.0.0.1:8080`) with a bearer token.
     pub fn new(base: &str, token: &str) -> Self {
+        Self::with_timeout(base, token, REQUEST_TIMEOUT)
+    }
+
+    /// The same with another timeout per request.
+    pub fn with_timeout(base: &str, token: &str, timeout: Duration) -> Self {
         let agent = ureq::Agent::config_builder()
-            .timeout_global(Some(REQUEST_TIMEOUT))
+            .timeout_global(Some(timeout))
             .http_status_as_error(false)
             .build()
             .into();

@@ -95,7 +95,8 @@ impl Daemon {
         kill(self.pid(), signal).expect("it runs");
     }
 
-    fn pid(&self) -> Pid {
+    /// Its process id.
+    pub fn pid(&self) -> Pid {
         Pid::from_raw(i32::try_from(self.child.id()).expect("a pid fits"))
     }
 

@@ -1,0 +1,101 @@
+//! Live queue calls from SIPp, and their setup time beside other work.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::{Duration, Instant};
+
+use strowger_tests::agent_calls::quantile;
+use strowger_tests::sipp::Sipp;
+
+use crate::{people, setting};
+
+/// Idle and loaded windows alternate this often, because a machine's speed drifts.
+const ROUNDS: u32 = 4;
+
+/// A failed call fails the run only at its end, so that the other figures are not lost.
+static FAILED: AtomicU64 = AtomicU64::new(0);
+
+pub fn failed() -> u64 {
+    FAILED.load(Ordering::Relaxed)
+}
+
+/// The calls of one measurement.
+pub fn count() -> u32 {
+    rate() * setting("DURATION", 20)
+}
+
+fn rate() -> u32 {
+    setting("RATE", 50)
+}
+
+/// Places calls, and returns the ms from each INVITE to its 200.
+pub fn place(calls: u32) -> Vec<f64> {
+    let timeout = Duration::from_secs(u64::from(60 + calls / rate()));
+    let agents = Sipp::new("answer", ([127, 0, 0, 60], 6060).into());
+    let _agents = agents
+        .pause(Duration::from_millis(200))
+        .calls(2 * calls, 10)
+        .timeout(timeout)
+        .start();
+    let callers = Sipp::new("call", ([127, 0, 0, 50], 5070).into())
+        .to(([127, 0, 0, 1], 5060).into(), "4001")
+        .rows((0..calls).map(|n| format!("{};0", people::number(people::draw(n, 100_000)))));
+    let running = callers
+        .calls(calls, rate())
+        .short_messages()
+        .timeout(timeout)
+        .start();
+    while running.runs() {
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    let (mut times, counts) = (setup_times(&running.messages()), running.wait());
+    let failed = u64::from(calls) - counts.successful;
+    if failed > 0 {
+        eprintln!("{failed} of {calls} calls failed: {:.400}", counts.errors);
+        FAILED.fetch_add(failed, Ordering::Relaxed);
+    }
+    times.resize(calls as usize, f64::INFINITY);
+    times
+}
+
+/// The setup p99 in ms with `work`, started at most once per `interval`, and without.
+pub fn p99_beside(interval: Duration, mut work: impl FnMut() + Send) -> [f64; 2] {
+    let (mut loaded, mut idle, calls) = (Vec::new(), Vec::new(), count().div_ceil(ROUNDS));
+    for _ in 0..ROUNDS {
+        idle.extend(place(calls));
+        std::thread::scope(|scope| {
+            let ((_running, stop), work) = (channel::<()>(), &mut work);
+            scope.spawn(move || {
+                loop {
+                    let began = Instant::now();
+                    work();
+                    if stop.recv_timeout(interval.saturating_sub(began.elapsed()))
+                        != Err(RecvTimeoutError::Timeout)
+                    {
+                        break;
+                    }
+                }
+            });
+            loaded.extend(place(calls));
+        });
+    }
+    [loaded, idle].map(|times| quantile(&times, 0.99))
+}
+
+/// SIPp's message log has microseconds, unlike its response times.
+fn setup_times(messages: &str) -> Vec<f64> {
+    let (mut invited, mut answered) = (BTreeMap::new(), BTreeMap::new());
+    for line in messages.lines() {
+        if let [_, _, seconds, direction, call, _, first_line] =
+            line.split('\t').collect::<Vec<_>>()[..]
+        {
+            let at: f64 = seconds.parse().expect("a timestamp");
+            let began = *invited.entry(call).or_insert(at);
+            if direction == "R" && first_line.starts_with("SIP/2.0 200") {
+                answered.entry(call).or_insert((at - began) * 1e3);
+            }
+        }
+    }
+    answered.into_values().collect()
+}

@@ -1,0 +1,270 @@
+//! How search, GDPR requests and reports scale with the history; see `docs/reference/history-benchmark.md`.
+
+mod calls;
+mod mail;
+mod node;
+mod people;
+mod requests;
+mod store;
+mod traffic;
+
+use std::ops::RangeBounds;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::str::FromStr;
+use std::time::{Duration, Instant};
+
+use strowger_tests::agent_calls::quantile;
+use strowger_tests::programs;
+
+use crate::node::{Node, Usage};
+use crate::people::Subject;
+use crate::requests::{MonthReport, READS};
+
+const SITE: &str = "history.toml";
+const PARTS: [&str; 5] = ["lookups", "report", "feed", "setup", "mail"];
+/// Requests per median.
+const SAMPLES: u64 = 5;
+const READ_INTERVAL: Duration = Duration::from_millis(100);
+const ERASURE_INTERVAL: Duration = Duration::from_secs(1);
+
+struct Run {
+    parts: String,
+    /// The directory of the baseline's daemon.
+    baseline: Option<PathBuf>,
+    misses: u32,
+}
+
+fn main() -> ExitCode {
+    // `cargo test --benches` only tests whether this program starts.
+    if !std::env::args().any(|argument| argument == "--bench") {
+        return ExitCode::SUCCESS;
+    }
+    let baseline = std::env::var_os("STROWGER_FROM_DIR").filter(|path| !path.is_empty());
+    let mut run = Run {
+        parts: setting("ONLY", PARTS.join(",")),
+        baseline: baseline.map(PathBuf::from),
+        misses: 0,
+    };
+    for part in run.parts.split(',') {
+        assert!(
+            PARTS.contains(&part),
+            "unknown part {part}: choose from {PARTS:?}"
+        );
+    }
+    let (small, large): (u64, u64) = (setting("SMALL", 300_000), setting("LARGE", 3_000_000));
+    assert!(
+        (1_000..=large).contains(&small),
+        "SMALL must be between 1000 and LARGE"
+    );
+    if run.baseline.is_none() {
+        eprintln!("no FROM or FROM_DIR: the comparisons with a baseline are skipped");
+    }
+    println!("| Measurement | A | B | Result | Target |\n|---|---|---|---|---|");
+    if run.parts != "mail" {
+        let stores = setting("STORES", programs::repository().join("target/history"));
+        let small_ms = run
+            .has("lookups")
+            .then(|| run.small_store(&store::cached(&stores, small)));
+        run.large_store(&store::cached(&stores, large), large, small_ms.as_deref());
+    }
+    if run.has("mail") {
+        run.setup_ratio("20 MB e-mails", mail::measure());
+    }
+    println!(
+        "\nStores of {small} and {large} CDRs; {} calls per p99; calls failed: {}; targets missed: {}.",
+        calls::count(),
+        calls::failed(),
+        run.misses
+    );
+    ExitCode::from(u8::from(run.misses > 0 || calls::failed() > 0))
+}
+
+impl Run {
+    /// The ms of each of [`READS`], and then of an erasure.
+    fn small_store(&mut self, store: &Path) -> Vec<f64> {
+        let old_ms = self
+            .baseline
+            .as_ref()
+            .map(|binaries| scan_ms(&Node::start(binaries, store)));
+        let node = Node::start(&programs::folder(), store);
+        node.wait_backfilled();
+        let mut times = self.reads(&node, "small", old_ms);
+        times.push(erasure_ms(&node));
+        times
+    }
+
+    fn large_store(&mut self, store: &Path, cdrs: u64, small_ms: Option<&[f64]>) {
+        let old = self
+            .baseline
+            .as_ref()
+            .map(|binaries| Node::start(binaries, store));
+        let old_usage = old
+            .as_ref()
+            .filter(|_| self.has("feed"))
+            .map(Node::measure_usage);
+        let old_ms = old.filter(|_| self.has("lookups")).as_ref().map(scan_ms);
+        let node = Node::start(&programs::folder(), store);
+        node.wait_backfilled();
+        if self.has("feed") {
+            self.feed(&node.measure_usage(), old_usage);
+        }
+        if let Some(small_ms) = small_ms {
+            let large_ms = self.reads(&node, "large", old_ms);
+            for (at, (name, _)) in READS.iter().enumerate() {
+                self.growth_ratio(name, [large_ms[at], small_ms[at]]);
+            }
+        }
+        if self.has("report") {
+            // It would include the saved report, so it runs first.
+            let times = [requests::html_report, requests::html_aggregates_in_sqlite3]
+                .map(|run| median_ms(|_| run(&node)));
+            self.ratio("HTML report / `sqlite3`, ms", times, ..=2.0);
+        }
+        let report = MonthReport::install(&node);
+        if self.has("report") {
+            let times = [
+                median_ms(|_| drop(MonthReport::run(&node))),
+                median_ms(|_| drop(report.run_in_sqlite3(&node))),
+            ];
+            self.ratio("Saved report / `sqlite3`, ms", times, ..=2.0);
+        }
+        let subjects = (0..Subject::count(cdrs)).map(Subject);
+        if self.has("setup") {
+            calls::place(calls::count().div_ceil(4));
+            for (name, read) in READS {
+                let mut subjects = subjects.clone().cycle();
+                let p99 = calls::p99_beside(READ_INTERVAL, || {
+                    read(&node, subjects.next().expect("endless"))
+                });
+                self.setup_ratio(name, p99);
+            }
+            self.setup_ratio(
+                "HTML report",
+                calls::p99_beside(READ_INTERVAL, || requests::html_report(&node)),
+            );
+            self.setup_ratio(
+                "saved report",
+                calls::p99_beside(READ_INTERVAL, || drop(MonthReport::run(&node))),
+            );
+        }
+        // Erasures come last: they remove subjects, and start a purge ten minutes later.
+        if let Some(small_ms) = small_ms {
+            self.growth_ratio("erasure", [erasure_ms(&node), small_ms[READS.len()]]);
+        }
+        if self.has("setup") {
+            let mut subjects = subjects.skip(SAMPLES as usize);
+            let erase = || {
+                requests::erase(
+                    &node,
+                    subjects.next().expect("a subject is left: lower DURATION"),
+                )
+            };
+            self.setup_ratio("erasure", calls::p99_beside(ERASURE_INTERVAL, erase));
+        }
+    }
+
+    /// No two requests are for the same person, whose rows would be cached.
+    fn reads(&mut self, node: &Node, size: &str, old_ms: Option<f64>) -> Vec<f64> {
+        let times: Vec<f64> = (0..)
+            .zip(READS)
+            .map(|(at, (_, read)): (u64, _)| {
+                median_ms(|sample| read(node, Subject(at * SAMPLES + sample)))
+            })
+            .collect();
+        if let Some(old_ms) = old_ms {
+            self.ratio(
+                &format!("Baseline / this build, ms: calls of a number, {size} store"),
+                [old_ms, times[0]],
+                50.0..,
+            );
+        }
+        times
+    }
+
+    fn feed(&mut self, usage: &Usage, old: Option<Usage>) {
+        assert!(
+            usage.feed_ms > 0.0,
+            "the feed's thread used no CPU: raise DURATION"
+        );
+        self.ratio(
+            "CPU per call with / without the feed's thread, ms",
+            [usage.cpu_ms, usage.cpu_ms - usage.feed_ms],
+            ..=1.15,
+        );
+        if let Some(old) = old {
+            self.ratio(
+                "CPU per call, this build / baseline, ms",
+                [usage.cpu_ms, old.cpu_ms],
+                ..,
+            );
+            let [a, b] = [usage.resident_mb, old.resident_mb];
+            self.row(
+                "Resident memory, this build − baseline, MB",
+                [a, b, a - b],
+                ..=100.0,
+            );
+        }
+    }
+
+    fn has(&self, part: &str) -> bool {
+        self.parts.split(',').any(|chosen| chosen == part)
+    }
+
+    fn growth_ratio(&mut self, name: &str, times: [f64; 2]) {
+        self.ratio(&format!("Large / small store, ms: {name}"), times, ..=2.0);
+    }
+
+    fn setup_ratio(&mut self, name: &str, p99: [f64; 2]) {
+        self.ratio(&format!("Setup p99 loaded / idle, ms: {name}"), p99, ..=1.2);
+    }
+
+    fn ratio(&mut self, name: &str, [a, b]: [f64; 2], target: impl RangeBounds<f64>) {
+        self.row(name, [a, b, a / b], target);
+    }
+
+    fn row(&mut self, name: &str, [a, b, result]: [f64; 3], target: impl RangeBounds<f64>) {
+        use std::ops::Bound::Included;
+        let mut text = match (target.start_bound(), target.end_bound()) {
+            (Included(min), _) => format!("≥ {min}"),
+            (_, Included(max)) => format!("≤ {max}"),
+            _ => "none".to_owned(),
+        };
+        if !target.contains(&result) {
+            self.misses += 1;
+            text += ", **missed**";
+        }
+        println!("| {name} | {a:.2} | {b:.2} | {result:.2} | {text} |");
+    }
+}
+
+/// One sample suffices for the baseline's full scan.
+fn scan_ms(node: &Node) -> f64 {
+    elapsed_ms(|| requests::calls_of_number(node, Subject(0)))
+}
+
+fn erasure_ms(node: &Node) -> f64 {
+    median_ms(|sample| requests::erase(node, Subject(sample)))
+}
+
+fn median_ms(work: impl Fn(u64)) -> f64 {
+    let times: Vec<f64> = (0..SAMPLES)
+        .map(|sample| elapsed_ms(|| work(sample)))
+        .collect();
+    quantile(&times, 0.5)
+}
+
+fn elapsed_ms(work: impl FnOnce()) -> f64 {
+    let began = Instant::now();
+    work();
+    began.elapsed().as_secs_f64() * 1e3
+}
+
+/// An environment variable, or its default.
+fn setting<T: FromStr>(name: &str, default: T) -> T {
+    let text = std::env::var(name).ok().filter(|text| !text.is_empty());
+    text.map_or(default, |text| {
+        text.parse()
+            .unwrap_or_else(|_| panic!("invalid {name}: {text}"))
+    })
+}

@@ -1,0 +1,158 @@
+//! A daemon on a disposable copy of a synthetic store.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+use strowger_tests::api::Api;
+use strowger_tests::daemon::{Daemon, node_file};
+use strowger_tests::network::Network;
+use strowger_tests::single::timed;
+use strowger_tests::{programs, usage};
+use tempfile::TempDir;
+
+use crate::calls;
+
+/// The longest backfill or request.
+pub const TIMEOUT: Duration = Duration::from_secs(2 * 3_600);
+const FEED_THREAD: &str = "reporting-feed";
+/// Lets the feed finish the last calls.
+const FEED_TAIL: Duration = Duration::from_secs(5);
+
+pub struct Node {
+    pub api: Api,
+    daemon: Daemon,
+    home: TempDir,
+    _network: Network,
+}
+
+/// What live calls cost.
+pub struct Usage {
+    /// CPU per call, ms.
+    pub cpu_ms: f64,
+    /// The feed thread's part of it.
+    pub feed_ms: f64,
+    pub resident_mb: f64,
+}
+
+impl Node {
+    /// Runs the `strowgerd` in the directory `binaries`.
+    pub fn start(binaries: &Path, store: &Path) -> Self {
+        let _network = Network::own();
+        let home = tempfile::tempdir_in(store.parent().expect("the cache")).expect("writable");
+        copy_store(store, &home.path().join("data"));
+        let command = Command::new(programs::path_in(binaries, "strowgerd"));
+        let daemon = Daemon::run_by(command, &node_file(home.path(), 1), 1);
+        let token = fs::read_to_string(home.path().join("data/admin.token")).expect("a token");
+        let api = Api::with_timeout(daemon.api().base(), token.trim(), TIMEOUT);
+        Self {
+            api,
+            daemon,
+            home,
+            _network,
+        }
+    }
+
+    pub fn data(&self) -> PathBuf {
+        self.home.path().join("data")
+    }
+
+    pub fn get(&self, path: &str) -> Value {
+        let response = self.api.get(path).expect("a response");
+        assert_eq!(response.status, 200, "{path}: {}", response.text);
+        response.json
+    }
+
+    pub fn wait_backfilled(&self) {
+        let began = Instant::now();
+        loop {
+            let status = self.get("/v1/reporting");
+            if status[0]["state"] == "current" {
+                break;
+            }
+            assert!(
+                status[0]["state"] != "failed" && began.elapsed() < TIMEOUT,
+                "{status}"
+            );
+            std::thread::sleep(Duration::from_secs(1));
+        }
+        let (sizes, _) = timed(
+            Command::new("du")
+                .args(["-smc", "store", "reporting"])
+                .current_dir(self.data()),
+        );
+        let peak_mib = self.daemon.memory_kib("VmHWM").expect("it runs") / 1_024;
+        eprintln!(
+            "backfilled in {:.0?}, peak memory {peak_mib} MiB; on disk, MiB:\n{sizes}",
+            began.elapsed()
+        );
+    }
+
+    /// Adds sections to the site.
+    pub fn configure(&self, sections: &str) {
+        let site =
+            fs::read_to_string(programs::fixture("sites").join(crate::SITE)).expect("the fixture");
+        let file = self.home.path().join("site.toml");
+        fs::write(&file, site + sections).expect("writable");
+        let mut command = programs::strowger();
+        command
+            .env("STROWGER_API", self.api.base())
+            .env("STROWGER_TOKEN_FILE", self.data().join("admin.token"));
+        timed(command.args(["site", "apply"]).arg(file));
+    }
+
+    pub fn measure_usage(&self) -> Usage {
+        let (pid, count) = (self.daemon.pid(), calls::count());
+        let after_calls = |count: u32| {
+            calls::place(count);
+            std::thread::sleep(FEED_TAIL);
+            (usage::cpu_ms(pid), self.feed_cpu_ms())
+        };
+        let (before, after) = (after_calls(count.div_ceil(4)), after_calls(count));
+        let feed = after
+            .1
+            .iter()
+            .map(|(thread, ms)| ms - before.1.get(thread).unwrap_or(&0.0));
+        let [cpu_ms, feed_ms] =
+            [after.0 - before.0, feed.sum()].map(|ms: f64| ms / f64::from(count));
+        Usage {
+            cpu_ms,
+            feed_ms,
+            resident_mb: usage::resident_kib(pid) * 1_024.0 / 1e6,
+        }
+    }
+
+    /// By thread, because an idle one may exit with the backfill's time.
+    fn feed_cpu_ms(&self) -> BTreeMap<String, f64> {
+        let pid = self.daemon.pid();
+        let threads = fs::read_dir(format!("/proc/{pid}/task"))
+            .expect("it runs")
+            .flatten();
+        threads
+            .filter(|thread| {
+                fs::read_to_string(thread.path().join("comm"))
+                    .is_ok_and(|name| name.trim() == FEED_THREAD)
+            })
+            .map(|thread| format!("{pid}/task/{}", thread.file_name().display()))
+            .map(|thread| (thread.clone(), usage::cpu_ms(thread)))
+            .collect()
+    }
+}
+
+/// SST files never change, so they are linked.
+fn copy_store(from: &Path, to: &Path) {
+    fs::create_dir(to).expect("writable");
+    for entry in fs::read_dir(from).expect("a store").flatten() {
+        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        if from.is_dir() {
+            copy_store(&from, &to);
+        } else if from.extension().is_some_and(|extension| extension == "sst") {
+            fs::hard_link(from, to).expect("one file system");
+        } else {
+            fs::copy(from, to).expect("writable");
+        }
+    }
+}

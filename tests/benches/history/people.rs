@@ -1,0 +1,66 @@
+//! Who is in the synthetic history, and what they say: a pure function of a contact's position.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+/// Calls of each subject, spread over the whole history.
+pub const CALLS_PER_SUBJECT: u64 = 3;
+/// The first subjects abandon their calls in the billing queue, and nobody else does.
+pub const BILLING_ABANDONERS: u64 = 5;
+
+const WORDS: &str = "the my order please delivery invoice refund when will arrive washing machine broken warranty \
+    technician appointment tomorrow address changed payment failed cancel contract thanks replacement part model \
+    我的订单 什么时候发货 洗衣机坏了 申请退款 保修期 上门维修";
+
+/// A person whom the benchmark looks for. Each has three calls and one chat.
+#[derive(Clone, Copy)]
+pub struct Subject(pub u64);
+
+impl Subject {
+    pub fn count(cdrs: u64) -> u64 {
+        (cdrs / 30).min(500)
+    }
+
+    /// The subject of contact `n` out of `total`, if each has `each` of them.
+    pub fn at(n: u64, total: u64, each: u64, cdrs: u64) -> Option<Self> {
+        let count = Self::count(cdrs);
+        let stride = total / (count * each);
+        (n.is_multiple_of(stride) && n / stride < count * each).then_some(Self(n / stride % count))
+    }
+
+    pub fn number(self) -> String {
+        format!("+49160{}", self.digits())
+    }
+
+    /// A part of no other number, since those of other callers never have a 9 after the country code.
+    pub fn digits(self) -> String {
+        format!("5{:03}958", self.0)
+    }
+
+    /// It occurs only in their chat.
+    pub fn rare_word(self) -> String {
+        let letters = [1, 26, 676].map(|unit| char::from(b'a' + (self.0 / unit % 26) as u8));
+        format!("zyx{}q", String::from_iter(letters))
+    }
+}
+
+/// A reproducible random number below `limit`.
+pub fn draw(key: impl Hash, limit: u64) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    key.hash(&mut hasher);
+    hasher.finish() % limit
+}
+
+/// The number of an ordinary caller.
+pub fn number(caller: u64) -> String {
+    format!("+49176{:08o}", caller * 7_654_321 % (1 << 24))
+}
+
+/// A sentence with a skewed word distribution and a ticket number.
+pub fn sentence(seed: u64, length: u64) -> String {
+    let vocabulary: Vec<&str> = WORDS.split(' ').collect();
+    let word = |at: u64| {
+        vocabulary[draw((at, seed, 0), 1 + draw((seed, at), vocabulary.len() as u64)) as usize]
+    };
+    let words: Vec<&str> = (0..length).map(word).collect();
+    format!("{}, ticket T{}.", words.join(" "), draw(seed, 1_000_000))
+}

@@ -1,0 +1,224 @@
+//! Writes a node's data directory offline: the real `apply` on virtual time, straight into RocksDB.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use strowger_cluster::copy::{CopyPosition, RowsWriter};
+use strowger_cluster::identity;
+use strowger_cluster::log_copy::LogEntry;
+use strowger_cluster::offline::{self, BootstrapSource, RawStore, Replay};
+use strowger_core::ports::{EntryMeta, Machine, Proposal, RequestId, Row, Rows, RowsRead, Table};
+use strowger_core::state::command::{Command, Reply, SiteApply};
+use strowger_core::state::engine::machine::{decode_command, decode_reply, encode_command};
+use strowger_core::state::{ExchangeMachine, SharedState, Wake, WakeSink};
+use strowger_tests::cluster::Cluster;
+
+use crate::{SITE, traffic};
+
+/// Older history would no longer end at the present.
+const CACHED_FOR: Duration = Duration::from_secs(24 * 3_600);
+/// Older events are never written, since retention would have deleted them by the end of the run.
+const EVENTS_MS: u64 = 20 * 3_600_000;
+const ENTRIES_PER_WRITE: u64 = 64;
+
+/// The data directory with this many CDRs, built unless it is cached.
+pub fn cached(stores: &Path, cdrs: u64) -> PathBuf {
+    let data = stores.join(cdrs.to_string());
+    // The identity is written last.
+    let built = data
+        .join("identity")
+        .metadata()
+        .and_then(|file| file.modified());
+    if !built.is_ok_and(|at| at.elapsed().is_ok_and(|age| age < CACHED_FOR)) {
+        if data.exists() {
+            std::fs::remove_dir_all(&data).expect("writable");
+        }
+        let (site, began) = (compile_site(), Instant::now());
+        build(&data, site, cdrs);
+        eprintln!("{cdrs} CDRs written in {:.1?}", began.elapsed());
+    }
+    data
+}
+
+/// Lets a daemon read the site file, which spares this program most of the daemon's crates.
+fn compile_site() -> SiteApply {
+    let mut cluster = Cluster::single(SITE);
+    cluster.stop();
+    let store =
+        RawStore::open(&cluster.node_file(1).with_file_name("data")).expect("a stopped node");
+    let state = SharedState::default();
+    let machine = ExchangeMachine::new(state.clone(), Box::new(NoWakes));
+    Replay::stopped(&store, Box::new(machine))
+        .load()
+        .expect("readable");
+    let row = state.read().first_site().cloned().expect("a site");
+    SiteApply {
+        site: Arc::clone(&row.site),
+        text: row.text.clone(),
+        base: 0,
+        secrets: Vec::new(),
+        times: Vec::new(),
+    }
+}
+
+fn build(data: &Path, site: SiteApply, cdrs: u64) {
+    std::fs::create_dir_all(data).expect("writable");
+    let (state, now) = (
+        SharedState::default(),
+        jiff::Timestamp::now().as_millisecond() as u64,
+    );
+    let machine = HistoryMachine {
+        machine: ExchangeMachine::new(state.clone(), Box::new(NoWakes)),
+        events_from: now - EVENTS_MS,
+    };
+    let replay = Replay::scratch(&data.join("store"), Box::new(machine)).expect("writable");
+    let mut log = Log {
+        state,
+        now: now - traffic::span_ms(cdrs),
+        replay,
+        index: 0,
+        sequence: 0,
+    };
+    traffic::run(&mut log, site, cdrs);
+    log.replay.commit().expect("disk space");
+    let taken = CopyPosition {
+        term: 1,
+        leader: 1,
+        index: log.index,
+    };
+    drop(log);
+    // The rows are in place, so restoring an empty file adds only the Raft state and the identity.
+    let rows = data.join("rows");
+    RowsWriter::create(&rows)
+        .and_then(RowsWriter::finish)
+        .expect("writable");
+    let identity = identity::new("history", 1, ([127, 0, 0, 1], 7400).into()).expect("valid");
+    let first = [encode_command(&Command::Refounded)];
+    let source = BootstrapSource {
+        identity: &identity,
+        rows: &rows,
+        taken,
+        added: &[],
+        first: &first,
+    };
+    offline::bootstrap_from(data, &source, |_, _, value| Some(value), |_| Ok(())).expect("founded");
+    std::fs::remove_file(rows).expect("writable");
+}
+
+/// Applies commands as log entries.
+pub struct Log {
+    pub state: SharedState,
+    /// Virtual time, ms.
+    pub now: u64,
+    replay: Replay,
+    index: u64,
+    sequence: u64,
+}
+
+impl Log {
+    /// Applies one entry. Panics if a command is refused.
+    pub fn commit(&mut self, commands: impl IntoIterator<Item = Command>) {
+        let propose = |command: Command| {
+            self.sequence += 1;
+            // Not the daemon's node number, whose requests would count as repeats.
+            let request = RequestId {
+                node: 2,
+                incarnation: 1,
+                sequence: self.sequence,
+            };
+            Proposal {
+                request,
+                command: encode_command(&command),
+            }
+        };
+        let proposals: Vec<Proposal> = commands.into_iter().map(propose).collect();
+        if proposals.is_empty() {
+            return;
+        }
+        self.index += 1;
+        self.replay
+            .apply(&LogEntry {
+                index: self.index,
+                stamp_ms: self.now,
+                proposals,
+            })
+            .expect("applied");
+        if self.index.is_multiple_of(ENTRIES_PER_WRITE) {
+            self.replay.commit().expect("disk space");
+        }
+    }
+}
+
+struct NoWakes;
+
+impl WakeSink for NoWakes {
+    fn wake(&mut self, _: Vec<Wake>) {}
+}
+
+struct HistoryMachine {
+    machine: ExchangeMachine,
+    events_from: u64,
+}
+
+impl Machine for HistoryMachine {
+    fn apply(&mut self, rows: &mut dyn Rows, meta: EntryMeta, batch: &[Proposal]) -> Vec<Vec<u8>> {
+        let mut rows = EventFilter {
+            rows,
+            keeps_events: meta.stamp_ms >= self.events_from,
+        };
+        let replies = self.machine.apply(&mut rows, meta, batch);
+        for (reply, proposal) in replies.iter().zip(batch) {
+            if let Some(refused @ (Reply::Refused(_) | Reply::CallRefused(_))) = decode_reply(reply)
+            {
+                panic!("{refused:?}: {:?}", decode_command(&proposal.command));
+            }
+        }
+        replies
+    }
+
+    fn restore(&mut self, rows: &dyn RowsRead) {
+        self.machine.restore(rows);
+    }
+
+    fn on_published(&mut self, index: u64) {
+        self.machine.on_published(index);
+    }
+
+    fn state_hash(&self) -> [u8; 16] {
+        self.machine.state_hash()
+    }
+}
+
+struct EventFilter<'a> {
+    rows: &'a mut dyn Rows,
+    keeps_events: bool,
+}
+
+impl RowsRead for EventFilter<'_> {
+    fn get(&self, table: Table, key: &[u8]) -> Option<Vec<u8>> {
+        self.rows.get(table, key)
+    }
+
+    fn scan(&self, table: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
+        self.rows.scan(table, prefix, after, limit)
+    }
+}
+
+impl Rows for EventFilter<'_> {
+    fn put(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
+        if self.keeps_events || table != Table::Event {
+            self.rows.put(table, key, value);
+        }
+    }
+
+    fn put_new(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
+        if self.keeps_events || table != Table::Event {
+            self.rows.put_new(table, key, value);
+        }
+    }
+
+    fn delete(&mut self, table: Table, key: &[u8]) {
+        self.rows.delete(table, key);
+    }
+}
