@@ -82,25 +82,26 @@ impl Analytics {
         Ok(self.sqlite.read()?.0)
     }
 
-    /// Catches up, and runs `query` in one read transaction. `None` if the file is incomplete or fails. Blocks.
-    pub fn read_complete<T>(
-        &self,
-        timeout: Duration,
-        query: impl FnOnce(&Connection) -> rusqlite::Result<T>,
-    ) -> Option<T> {
+    /// Catches up, and begins a read transaction. `None` if the file is incomplete or fails. Blocks.
+    pub(crate) fn snapshot(&self, timeout: Duration) -> Option<Connection> {
         let head = *self.cluster.journal_head().borrow();
-        self.catch_up(timeout).ok()?;
-        let result = self.sqlite.read().and_then(|(db, checkpoint)| {
-            checkpoint.progress(head).require_complete()?;
-            Ok(query(&db)?)
-        });
-        if let Err(error @ CopyError::Sqlite(_)) = &result {
-            tracing::warn!(%error, "cannot read the reporting database");
-            if error.is_corruption() {
-                self.rebuild().ok()?;
-            }
+        self.catch_up(timeout).ok().filter(Progress::is_complete)?;
+        let (db, checkpoint) = self
+            .sqlite
+            .read()
+            .map_err(|error| self.report(&error))
+            .ok()?;
+        checkpoint.progress(head).is_complete().then_some(db)
+    }
+
+    /// Logs a failed read, and rebuilds the file if it is corrupt. Blocks.
+    pub(crate) fn report(&self, error: &CopyError) {
+        tracing::warn!(%error, "cannot read the reporting database");
+        if error.is_corruption()
+            && let Err(error) = self.rebuild()
+        {
+            tracing::warn!(%error, "cannot rebuild the reporting database");
         }
-        result.ok()
     }
 
     /// Deletes the file, and starts its backfill. Blocks.

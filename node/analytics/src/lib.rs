@@ -6,6 +6,7 @@ mod handle;
 mod health;
 mod postgres;
 pub mod query;
+pub mod search;
 pub mod sqlite;
 
 pub mod tables;

@@ -32,6 +32,23 @@ impl Phrase {
         (pattern.len() > 1).then_some(Self(pattern))
     }
 
+    /// Its folded tokens.
+    pub fn words(&self) -> impl Iterator<Item = &str> {
+        self.0.split(' ').filter(|word| !word.is_empty())
+    }
+
+    /// True if its last word may continue.
+    pub fn is_prefix(&self) -> bool {
+        !self.0.ends_with(' ')
+    }
+
+    /// The byte offset of its first occurrence in a text.
+    pub fn find_in(&self, text: &str) -> Option<usize> {
+        let normalised = format!(" {}", normalise(text));
+        let (before, _) = normalised.split_once(&self.0)?;
+        Some(tokens(text).get(before.matches(' ').count())?.start)
+    }
+
     /// The terms of a search: words, and phrases in double quotes.
     pub fn terms(query: &str) -> Vec<Self> {
         let parts = query
@@ -191,7 +208,7 @@ pub(super) fn fold(word: &str) -> impl Iterator<Item = char> {
 }
 
 /// The folded tokens, each followed by a space.
-fn normalise(text: &str) -> String {
+pub fn normalise(text: &str) -> String {
     tokens(text)
         .into_iter()
         .flat_map(|token| fold(&text[token]).chain([' ']))

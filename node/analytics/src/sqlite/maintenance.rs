@@ -68,12 +68,13 @@ impl SqliteCopy {
     }
 
     fn purge_index(&self) -> Result<(), CopyError> {
+        let mut purge = search::Purge::default();
         loop {
             self.require_room(0)?;
             let mut slot = self.writer.lock();
             self.discard_if_touched(&mut slot)?;
             let writer = slot.as_mut().ok_or(CopyError::Behind)?;
-            let purged = search::purge(&writer.db);
+            let purged = purge.step(&writer.db);
             let truncated = truncate_wal(&writer.db);
             writer.stamp = self.files.stamp();
             if truncated.and(purged)? {

@@ -1,0 +1,191 @@
+//! What is searchable in each kind of row. A filter may only use a term that every matching row gets here.
+
+use strowger_core::attribution::Attribution;
+use strowger_core::call::LegRole;
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::conversation::{ConversationRow, MessageId, read};
+use strowger_core::crm::{Case, Customer, Interaction, Record, lead};
+use strowger_core::ports::RowsRead;
+use strowger_core::recording::RecordingRow;
+use strowger_core::statistics::counted::DrillDownStat;
+use strowger_core::transcript::{Speaker, TranscriptRow};
+
+use super::terms::{Document, Field, Zone};
+
+/// A call's wrap-up notes.
+pub fn call_notes(row: &CdrRow) -> Vec<String> {
+    let notes = row
+        .summary
+        .notes
+        .iter()
+        .map(|note| &note.text)
+        .chain([&row.summary.note]);
+    notes.filter(|note| !note.is_empty()).cloned().collect()
+}
+
+/// A conversation's subject, messages, attachment names and notes.
+pub fn conversation_texts(rows: &dyn RowsRead, row: &ConversationRow) -> Vec<String> {
+    let mut texts = vec![row.subject.clone(), row.note.clone()];
+    let ids = (1..=row.messages).map(|seq| MessageId {
+        conversation: row.id,
+        seq,
+    });
+    for message in ids.filter_map(|id| read::message(rows, id)) {
+        texts.push(message.content.text);
+        texts.extend(
+            message
+                .content
+                .attachments
+                .into_iter()
+                .map(|file| file.name),
+        );
+    }
+    texts
+}
+
+/// A case's subject, notes, fields and callback number.
+pub fn case_texts(row: &Case) -> Vec<String> {
+    let notes = row.notes.iter().map(|note| &note.text);
+    let texts = [&row.content.subject]
+        .into_iter()
+        .chain(notes)
+        .chain(row.content.fields.values());
+    texts
+        .cloned()
+        .chain(row.content.number.map(|number| number.to_string()))
+        .collect()
+}
+
+/// What each speaker said. A phrase may span a pause.
+pub fn transcript_texts(row: &TranscriptRow) -> Vec<String> {
+    let said = |speaker| {
+        let own = row.utterances.iter().filter(|one| one.speaker == speaker);
+        own.map(|one| one.text.as_str())
+            .collect::<Vec<_>>()
+            .join(" ")
+    };
+    Speaker::ALL.map(said).into()
+}
+
+impl Document {
+    fn add_texts(&mut self, texts: &[String]) {
+        texts
+            .iter()
+            .for_each(|text| self.add_text(Zone::Text, text));
+    }
+
+    fn add_attribution(&mut self, attribution: Attribution<'_>) {
+        self.add_names(Field::Queue, attribution.queues());
+        self.add_names(Field::Agent, attribution.agents());
+        self.add_all(Field::Client, attribution.client);
+        self.add_all(Field::Campaign, attribution.campaign);
+    }
+
+    pub(super) fn add_call(&mut self, row: &CdrRow) {
+        self.add_attribution(row.attribution());
+        self.add(Field::Call, row.call.to_string());
+        self.add_party(&row.from);
+        self.add_party(&row.to);
+        for leg in &row.legs {
+            match &leg.role {
+                LegRole::Agent(agent) => self.add(Field::Agent, agent.as_str()),
+                LegRole::Extension(number) | LegRole::Supervisor(number) => {
+                    self.add_party(number.as_str())
+                }
+                LegRole::Trunk(_, number) => self.add_party(number),
+                LegRole::Caller => {}
+            }
+            if let LegRole::Trunk(trunk, _) = leg.transport_role() {
+                self.add(Field::Trunk, trunk.as_str());
+            }
+            if let Some(forward) = &leg.forwarded {
+                self.add_number(forward.by.as_str());
+            }
+        }
+        for counted in &row.counted {
+            self.add_names(Field::Queue, &counted.queue);
+            self.add_names(Field::Agent, &counted.agent);
+            let figures = DrillDownStat::ALL
+                .into_iter()
+                .filter(|figure| figure.counts(counted.fact));
+            self.add_all(Field::Counted, figures.map(DrillDownStat::as_str));
+        }
+        for outcome in row.counted_outcomes() {
+            self.add(Field::Counted, DrillDownStat::Outcomes.as_str());
+            self.add_names(Field::Queue, outcome.queue);
+            self.add_names(Field::Agent, [outcome.agent]);
+        }
+        self.add_names(
+            Field::Outcome,
+            row.summary.outcomes.iter().map(|outcome| &outcome.name),
+        );
+        self.add_names(Field::Disposition, [row.disposition.as_str()]);
+        self.add_all(Field::Trunk, &row.trunk);
+        self.add_all(Field::Ivr, row.menus.first().map(|visit| &visit.script));
+        self.add_all(
+            Field::Canary,
+            row.canaries.iter().filter_map(|mark| mark.run),
+        );
+        self.add_all(Field::Abandoned, row.is_abandoned().then_some(""));
+        self.add_all(Field::HasCustomer, row.customer.as_ref().map(|_| ""));
+        self.add_texts(&call_notes(row));
+    }
+
+    pub(super) fn conversation(rows: &dyn RowsRead, row: &ConversationRow) -> Self {
+        let mut document = Self::default();
+        document.add_attribution(row.attribution());
+        document.add(Field::Queue, row.queue.as_str());
+        document.add_all(Field::Agent, row.assignee());
+        document.add_all(Field::Customer, &row.customer);
+        document.add_all(Field::Case, row.case);
+        document.add(Field::Account, row.account.as_str());
+        document.add(Field::Channel, row.medium().as_str());
+        document.add(Field::Address, row.party.address.to_ascii_lowercase());
+        document.add_text(Zone::Name, &row.party.name);
+        document.add_text(Zone::Address, &row.party.address);
+        document.add_text(Zone::Address, &row.party.claimed);
+        document.add_texts(&conversation_texts(rows, row));
+        document
+    }
+
+    pub(super) fn case(row: &Case) -> Self {
+        let mut document = Self::default();
+        document.add_all(Field::Customer, &row.content.customer);
+        document.add_all(Field::Client, &row.content.client);
+        // The site decides which field is the product.
+        document.add_all(Field::Product, row.content.fields.values());
+        document.add_texts(&case_texts(row));
+        document
+    }
+
+    pub(super) fn recording(rows: &dyn RowsRead, row: &RecordingRow) -> Self {
+        let mut document = Self::default();
+        document.add_attribution(row.attribution());
+        document.add_party(&row.from);
+        document.add_party(&row.to);
+        if let Some(transcript) = TranscriptRow::read(rows, row.id) {
+            document.add(Field::State, transcript.state());
+            document.add_all(Field::Keyword, &transcript.keywords);
+            document.add_texts(&transcript_texts(&transcript));
+        }
+        document
+    }
+
+    pub(super) fn add_customer(&mut self, row: &Customer) {
+        self.add_substrings(&row.profile.name);
+        self.add_all(Field::Segment, &row.standing.segments);
+    }
+
+    pub(super) fn add_contact(&mut self, row: &Interaction) {
+        if !row.note.is_empty() {
+            self.add(Field::HasNote, "");
+            self.add_text(Zone::Text, &row.note);
+        }
+    }
+
+    pub(super) fn add_record(&mut self, row: &Record) {
+        if row.content.kind == lead::kind() {
+            self.add_all(Field::Product, row.content.fields.get("product"));
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! Reads the index. Every lookup blocks, and returns `None` if the caller must scan instead.
+
+use std::cell::{Cell, OnceCell};
+use std::ops::Range;
+use std::rc::Rc;
+use std::time::Duration;
+
+use rusqlite::Connection;
+use strowger_core::ports::Table;
+
+use super::store::{self, Collection};
+use super::terms::{Field, Query};
+use crate::Analytics;
+
+/// How long a search waits for the latest writes to be indexed.
+const CATCH_UP: Duration = Duration::from_secs(2);
+/// The same during a backfill, which only a small store finishes in time.
+const CATCH_UP_BACKFILL: Duration = Duration::from_millis(100);
+
+/// A snapshot of the index, taken at the first lookup, with every write that the node had applied by then.
+/// It pins the WAL, so drop it between pages. The default has no index.
+#[derive(Default)]
+pub struct SearchIndex<'a> {
+    analytics: Option<&'a Analytics>,
+    snapshot: OnceCell<Option<Rc<Connection>>>,
+    has_failed: Cell<bool>,
+}
+
+impl<'a> SearchIndex<'a> {
+    /// A node's index.
+    pub fn new(analytics: &'a Analytics) -> Self {
+        Self {
+            analytics: Some(analytics),
+            ..Self::default()
+        }
+    }
+
+    /// The index in a complete copy.
+    pub fn from_connection(db: Rc<Connection>) -> Self {
+        Self {
+            snapshot: OnceCell::from(Some(db)),
+            ..Self::default()
+        }
+    }
+
+    /// True if it is complete and no lookup has failed.
+    pub fn is_available(&self) -> bool {
+        self.read(|_| Ok(())).is_some()
+    }
+
+    /// The first candidates in a range of ids.
+    pub fn ids(
+        &self,
+        collection: Collection,
+        query: &Query,
+        range: Range<u64>,
+        newest_first: bool,
+        limit: usize,
+    ) -> Option<Vec<u64>> {
+        match query {
+            Query::Everything => None,
+            Query::Nothing => Some(Vec::new()),
+            Query::Match(expression) => {
+                self.read(|db| collection.ids(db, expression, range, newest_first, limit))
+            }
+        }
+    }
+
+    /// The keys of all candidates in a table with personal data; `None` also if there are more than `limit`.
+    pub fn keys(&self, table: Table, query: &Query, limit: usize) -> Option<Vec<Vec<u8>>> {
+        let wanted = limit.saturating_add(1);
+        let keys = if *query == Query::Everything {
+            return None;
+        } else if table == Table::Cdr {
+            let ids = self.ids(Collection::Calls, query, 0..u64::MAX, false, wanted)?;
+            ids.iter().map(|id| id.to_be_bytes().to_vec()).collect()
+        } else {
+            self.read(|db| store::keys(db, table, query, wanted))?
+        };
+        (keys.len() <= limit).then_some(keys)
+    }
+
+    /// The keys of the newest candidates in the customers' contact history. `before` is a time followed by an id.
+    pub fn contacts(&self, query: &Query, before: u128, limit: u16) -> Option<Vec<Vec<u8>>> {
+        self.read(|db| store::contacts(db, query, before, limit))
+    }
+
+    /// The rows with any selected queue, agent, outcome or disposition, including those that the site no longer has.
+    pub fn named(&self, field: Field, is_selected: impl Fn(&str) -> bool) -> Query {
+        self.read(|db| store::names(db, field))
+            .map_or(Query::Everything, |names| {
+                Query::one_of(field, names.iter().filter(|name| is_selected(name)))
+            })
+    }
+
+    fn read<T>(&self, read: impl FnOnce(&Connection) -> rusqlite::Result<T>) -> Option<T> {
+        let db = self
+            .snapshot
+            .get_or_init(|| self.open())
+            .as_ref()
+            .filter(|_| !self.has_failed.get())?;
+        read(db)
+            .map_err(|error| {
+                self.has_failed.set(true);
+                if let Some(analytics) = self.analytics {
+                    analytics.report(&error.into());
+                }
+            })
+            .ok()
+    }
+
+    fn open(&self) -> Option<Rc<Connection>> {
+        let analytics = self.analytics?;
+        let timeout = if analytics.progress().pending.is_empty() {
+            CATCH_UP
+        } else {
+            CATCH_UP_BACKFILL
+        };
+        analytics.snapshot(timeout).map(Rc::new)
+    }
+}

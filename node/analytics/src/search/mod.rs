@@ -1,0 +1,21 @@
+//! The search index: contentless FTS5 tables in the reporting database.
+//!
+//! Invariant: a lookup returns a superset of the matching rows, or nothing at all if the index is incomplete. Callers
+//! read each candidate from the store and decide there, so scope and masking need no rules here.
+
+mod documents;
+mod lookup;
+mod purge;
+mod store;
+mod subject_rows;
+mod subjects;
+mod terms;
+mod update;
+
+pub use self::documents::{call_notes, case_texts, conversation_texts, transcript_texts};
+pub use self::lookup::SearchIndex;
+pub(crate) use self::purge::Purge;
+pub use self::store::Collection;
+pub use self::subject_rows::SubjectRows;
+pub use self::terms::{Field, GRAM, Query, Zone, digit_runs, last_digits};
+pub(crate) use self::update::{schema, sources, update};

@@ -1,0 +1,98 @@
+//! Removes the terms of deleted documents. FTS5 only marks those with a tombstone until it merges their segment.
+
+use rusqlite::{Connection, Result};
+
+use super::store::COLLECTIONS;
+
+/// Pages that one step writes, for which the feed waits.
+const STEP_PAGES: i32 = 500;
+
+/// A merge of all segments, which covers the deletions before its first step.
+#[derive(Default)]
+pub(crate) struct Purge {
+    collection: usize,
+    is_merging: bool,
+}
+
+impl Purge {
+    /// True once it is complete. The index may be written between steps.
+    pub fn step(&mut self, db: &Connection) -> Result<bool> {
+        self.merge(db, STEP_PAGES)
+    }
+
+    fn merge(&mut self, db: &Connection, pages: i32) -> Result<bool> {
+        let Some(table) = COLLECTIONS.get(self.collection).map(|one| one.name()) else {
+            return Ok(true);
+        };
+        let merge = format!("INSERT INTO {table} ({table}, rank) VALUES ('merge', ?)");
+        if self.is_merging {
+            let before = db.total_changes();
+            db.execute(&merge, [pages])?;
+            // The command itself counts as one change.
+            self.is_merging = db.total_changes() > before + 1;
+            self.collection += usize::from(!self.is_merging);
+            return Ok(false);
+        }
+        // Without a new segment, FTS5 would resume an unfinished merge, whose output may have the deleted terms.
+        // With a higher `usermerge`, new segments could stall this one.
+        db.execute_batch(&format!(
+            "INSERT OR REPLACE INTO {table} (rowid, terms) VALUES (0, 'x');
+             INSERT INTO {table} ({table}, rank) VALUES ('usermerge', 2)"
+        ))?;
+        // A negative count selects all segments.
+        db.execute(&merge, [-pages])?;
+        self.is_merging = true;
+        Ok(false)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::search::terms::Document;
+    use crate::search::{Collection, Zone, schema};
+
+    #[test]
+    fn deleted_words_leave_the_file_despite_other_writes() -> Result<()> {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("index");
+        let db = Connection::open(&path)?;
+        db.execute_batch(&format!(
+            "PRAGMA secure_delete = ON; PRAGMA synchronous = OFF; {}",
+            schema()
+        ))?;
+        let put = |id, text: &str| {
+            let mut document = Document::default();
+            document.add_text(Zone::Text, text);
+            Collection::Calls.replace(&db, id, Some(&document))
+        };
+        // Terms are prefix-compressed, so only the end of a word is stored for certain.
+        let has = |end: &str| {
+            String::from_utf8_lossy(&std::fs::read(&path).expect("the file")).contains(end)
+        };
+        for (id, word) in [(1, "acornfeather"), (2, "zinniaflower")] {
+            put(id, word)?;
+        }
+        for id in 10..60 {
+            put(
+                id,
+                &Vec::from_iter((0..60).map(|n| format!("filler{id}x{n}padding"))).join(" "),
+            )?;
+        }
+        // An interrupted purge has already copied the first word.
+        Purge::default().merge(&db, 2)?;
+        for (id, end) in [(1, "feather"), (2, "flower")] {
+            assert!(has(end));
+            Collection::Calls.replace(&db, id, None)?;
+            let (mut purge, mut steps) = (Purge::default(), 0);
+            while !purge.merge(&db, 1)? {
+                steps += 1;
+                if steps % 4 == 1 {
+                    put(100 + steps, "new")?;
+                }
+            }
+            assert!(!has(end), "{end}");
+        }
+        Ok(())
+    }
+}

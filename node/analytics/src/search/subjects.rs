@@ -1,0 +1,215 @@
+//! Indexes each row by its declared data subject, its parent, and the phone numbers that its texts mention.
+
+use std::any::Any;
+use std::cell::RefCell;
+use std::sync::LazyLock;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use strowger_core::call::cdr::{CdrRow, read_cdr};
+use strowger_core::crm::person::redact_numbers;
+use strowger_core::crm::{Version, VersionContent};
+use strowger_core::encoding::rewrite_strings;
+use strowger_core::ids::CallId;
+use strowger_core::number::DIGITS_MIN;
+use strowger_core::outbound::task::Task;
+use strowger_core::ports::{Row, RowsRead, Table};
+use strowger_core::recording::RecordingRow;
+use strowger_core::security::access::AuditRow;
+use strowger_core::site::Site;
+use strowger_core::state::engine::table::RowKey;
+use strowger_core::tables::{self, Context, Declaration, Erasure, Key, Subject, Visitor};
+
+use super::terms::{Document, Field};
+
+/// The tables whose custom erasure [`add_custom`] covers. Other such tables are scanned.
+const CUSTOM: [Table; 7] = [
+    Table::Cdr,
+    Table::Recording,
+    Table::Transcript,
+    Table::Case,
+    Table::History,
+    Table::Task,
+    Table::Audit,
+];
+
+type Describe = dyn Fn(&dyn RowsRead, &[u8], &[u8]) -> Document + Send + Sync;
+
+/// A table that is indexed by data subject.
+pub(super) struct SubjectTable {
+    pub table: Table,
+    /// Its rows can belong to a person through another row.
+    pub inherits: bool,
+    /// The document of a key and value.
+    pub describe: Box<Describe>,
+}
+
+pub(super) static TABLES: LazyLock<Vec<SubjectTable>> = LazyLock::new(|| {
+    let mut found = Collector(Vec::new());
+    tables::visit(&mut found);
+    found.0
+});
+
+pub(super) fn find(table: Table) -> Option<&'static SubjectTable> {
+    TABLES.iter().find(|one| one.table == table)
+}
+
+struct Collector(Vec<SubjectTable>);
+
+impl Visitor for Collector {
+    fn table<R: Serialize + DeserializeOwned, K: RowKey>(
+        &mut self,
+        declared: &'static Declaration<R, K>,
+    ) {
+        let (Subject::Own(_, erasure) | Subject::Inherited(erasure) | Subject::Mentioned(erasure)) =
+            &declared.subject
+        else {
+            return;
+        };
+        let table = declared.table;
+        let is_opaque =
+            matches!(erasure, Erasure::Custom(_) | Erasure::Edit(_)) && !CUSTOM.contains(&table);
+        // Tables in memory are small, but an open conversation has children on disk.
+        if is_opaque || matches!(declared.key, Key::Memory(_)) && table != Table::Conversation {
+            return;
+        }
+        self.0.push(SubjectTable {
+            table,
+            inherits: matches!(declared.subject, Subject::Inherited(_))
+                || table == Table::Recording,
+            describe: Box::new(move |rows, key, value| describe(declared, rows, key, value)),
+        });
+    }
+}
+
+fn describe<R: Serialize + DeserializeOwned + 'static, K: RowKey>(
+    declared: &Declaration<R, K>,
+    rows: &dyn RowsRead,
+    key: &[u8],
+    value: &[u8],
+) -> Document {
+    let mut document = mentions(value);
+    let Some(row) = declared.decode(key, value) else {
+        return document;
+    };
+    let at = Context {
+        site: &NO_SITE,
+        rows: &NoRows,
+        key,
+    };
+    if let Subject::Own(identity, _) = declared.subject {
+        let identity = identity(&at, &row);
+        document.add_all(Field::Customer, identity.customer);
+        document.add_all(
+            Field::Address,
+            identity.emails.iter().map(|address| address.to_lowercase()),
+        );
+        identity
+            .numbers
+            .iter()
+            .for_each(|number| document.add_number(number));
+    } else if let Some((table, key)) = declared.parent_of(&at, &row) {
+        document.add(Field::Parent, link(table, &key));
+    }
+    add_custom(&mut document, rows, &row);
+    add_searchable(&mut document, &row);
+    document
+}
+
+/// Every number that an erasure would consider redacting.
+fn mentions(value: &[u8]) -> Document {
+    let document = RefCell::new(Document::default());
+    rewrite_strings(value, |_, text| {
+        text.bytes()
+            .filter(u8::is_ascii_digit)
+            .nth(DIGITS_MIN - 2)?;
+        redact_numbers(text, |number| {
+            document.borrow_mut().add_number(number);
+            false
+        })
+    });
+    document.into_inner()
+}
+
+/// What custom erasures look at besides the subject and the texts.
+fn add_custom(document: &mut Document, rows: &dyn RowsRead, row: &dyn Any) {
+    if let Some(row) = row.downcast_ref::<RecordingRow>() {
+        document.add(Field::Parent, call_link(row.call));
+        if read_cdr(rows, row.call).is_some_and(|cdr| cdr.is_erased) {
+            document.add(Field::Erased, "");
+        }
+    } else if let Some(row) = row.downcast_ref::<Task>() {
+        for attempt in &row.attempts {
+            document.add_number(&attempt.number.to_string());
+        }
+    } else if let Some(row) = row.downcast_ref::<AuditRow>() {
+        for text in row.refused.iter().chain([&row.on]) {
+            document.add_all(Field::Word, audit_words(text));
+        }
+    } else if let Some(row) = row.downcast_ref::<Version>() {
+        match &row.content {
+            VersionContent::Case(case) => {
+                document.add_all(Field::Customer, &case.customer);
+                case.number
+                    .iter()
+                    .for_each(|number| document.add_number(&number.to_string()));
+            }
+            VersionContent::Record(record) => document.add_all(Field::Customer, &record.customer),
+            VersionContent::Customer(_) => {}
+        }
+    }
+}
+
+/// These rows have one document for both purposes.
+fn add_searchable(document: &mut Document, row: &dyn Any) {
+    if let Some(row) = row.downcast_ref::<CdrRow>() {
+        document.add_call(row);
+        document.erased_call = row.is_erased.then_some(row.call);
+    } else if let Some(row) = row.downcast_ref() {
+        document.add_customer(row);
+    } else if let Some(row) = row.downcast_ref() {
+        document.add_contact(row);
+    } else if let Some(row) = row.downcast_ref() {
+        document.add_record(row);
+    }
+}
+
+/// Splits a text wherever an erasure may see a word boundary, which includes each non-ASCII character.
+pub(super) fn audit_words(text: &str) -> impl Iterator<Item = String> {
+    let words = text
+        .split(|letter: char| !letter.is_ascii_alphanumeric())
+        .filter(|word| !word.is_empty());
+    words.map(str::to_ascii_lowercase).chain(
+        text.chars()
+            .filter(|letter| !letter.is_ascii())
+            .map(String::from),
+    )
+}
+
+/// The value of [`Field::Parent`] in a row's children.
+pub(super) fn link(table: Table, key: &[u8]) -> Vec<u8> {
+    // These keys start with the tenant, which only the site knows.
+    let has_tenant = matches!(table, Table::Customer | Table::Record | Table::Case);
+    let start = key.iter().position(|byte| has_tenant && *byte == 0);
+    [&[table as u8], &key[start.unwrap_or(0)..]].concat()
+}
+
+pub(super) fn call_link(call: CallId) -> Vec<u8> {
+    link(Table::Call, &call.0.to_be_bytes())
+}
+
+/// Documents must not depend on the site, which can change.
+static NO_SITE: LazyLock<Site> = LazyLock::new(Site::default);
+
+/// Without other rows, a parent never changes: a call counts as live, a conversation as closed, a customer as unmerged.
+struct NoRows;
+
+impl RowsRead for NoRows {
+    fn get(&self, _: Table, _: &[u8]) -> Option<Vec<u8>> {
+        None
+    }
+
+    fn scan(&self, _: Table, _: &[u8], _: Option<&[u8]>, _: usize) -> Vec<Row> {
+        Vec::new()
+    }
+}

@@ -1,0 +1,324 @@
+//! Index terms. Each method of [`Document`] has a counterpart in [`Query`] that finds what it added.
+
+use std::fmt::{Display, Write};
+
+use strowger_core::ids::CallId;
+use strowger_core::number::DIGITS_MIN;
+use strowger_core::transcript::text::{Phrase, normalise};
+
+/// The length of the n-grams of digits, which is also how many digits a masked number shows.
+pub const GRAM: usize = 4;
+/// Longer words are indexed by their beginning.
+const WORD_BYTES: usize = 48;
+/// The most separators between the groups of one number, as in `030 / 1234`.
+const SEPARATORS_MAX: usize = 3;
+
+/// An attribute that is matched exactly. Its values are stored as hashes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "most are named after their filter")]
+pub enum Field {
+    Abandoned,
+    Account,
+    Address,
+    Agent,
+    Call,
+    Campaign,
+    Canary,
+    Case,
+    Channel,
+    Client,
+    /// A statistic that counts the call.
+    Counted,
+    Customer,
+    Disposition,
+    /// The last [`GRAM`] digits of a party's number.
+    Ending,
+    /// The recording's CDR is erased.
+    Erased,
+    HasCustomer,
+    HasNote,
+    Ivr,
+    Keyword,
+    /// Part of a name, for substring searches.
+    NameGram,
+    /// The digits that all formats of a phone number share.
+    Number,
+    Outcome,
+    /// The row that this one inherits its data subject from.
+    Parent,
+    Product,
+    Queue,
+    Segment,
+    State,
+    /// The source table.
+    Table,
+    Trunk,
+    /// A word of an audit entry.
+    Word,
+}
+
+/// Separates texts that different logins may see, so that hidden words select no candidates.
+#[derive(Clone, Copy, Debug)]
+#[repr(u8)]
+pub enum Zone {
+    /// Messages, notes, subjects and transcripts.
+    Text = b'w',
+    /// The other party's name.
+    Name = b'n',
+    /// The other party's address.
+    Address = b'a',
+}
+
+/// The terms of one row, separated by spaces.
+#[derive(Debug, Default)]
+pub(super) struct Document {
+    pub terms: String,
+    /// Values that substring searches must be able to list.
+    pub names: Vec<(Field, String)>,
+    /// The call of an erased CDR, whose recordings must be marked.
+    pub erased_call: Option<CallId>,
+}
+
+impl Document {
+    fn push(&mut self, term: impl Display) {
+        // Writing to a string cannot fail.
+        let _ = write!(self.terms, "{term} ");
+    }
+
+    pub fn add(&mut self, field: Field, value: impl AsRef<[u8]>) {
+        self.push(attribute(field, value.as_ref()));
+    }
+
+    pub fn add_all(&mut self, field: Field, values: impl IntoIterator<Item = impl ToString>) {
+        for value in values {
+            self.add(field, value.to_string());
+        }
+    }
+
+    /// Adds configured names, which stay listed after their rows are gone. Never use it for personal data.
+    pub fn add_names(&mut self, field: Field, names: impl IntoIterator<Item = impl ToString>) {
+        for name in names {
+            let entry = (field, name.to_string());
+            if !self.names.contains(&entry) {
+                self.add(field, &entry.1);
+                self.names.push(entry);
+            }
+        }
+    }
+
+    pub fn add_number(&mut self, number: &str) {
+        self.add(Field::Number, last_digits(number, DIGITS_MIN));
+    }
+
+    /// Adds a call party's number, whole and in parts.
+    pub fn add_party(&mut self, number: &str) {
+        self.add_number(number);
+        self.add(Field::Ending, last_digits(number, GRAM));
+        self.add_digits(&last_digits(number, usize::MAX));
+    }
+
+    fn add_digits(&mut self, digits: &str) {
+        if digits.len() >= GRAM - 1 {
+            grams(digits).for_each(|gram| self.push(format_args!("d{gram}")));
+        }
+    }
+
+    pub fn add_text(&mut self, zone: Zone, text: &str) {
+        let normalised = normalise(text);
+        let words: Vec<&str> = normalised.split_terminator(' ').collect();
+        for one in &words {
+            self.push(word(zone, one));
+        }
+        bigrams(&words).for_each(|pair| self.push(word(zone, &pair)));
+        for (_, digits) in digit_runs(text) {
+            self.add_digits(&digits);
+        }
+    }
+
+    pub fn add_substrings(&mut self, name: &str) {
+        self.add_all(Field::NameGram, name_grams(&name.to_lowercase()));
+    }
+}
+
+/// A condition on index terms.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Query {
+    /// The index cannot narrow the search.
+    #[default]
+    Everything,
+    /// No row can match.
+    Nothing,
+    /// An FTS5 expression.
+    Match(String),
+}
+
+impl Query {
+    fn term(term: impl Display) -> Self {
+        Self::Match(format!("\"{term}\""))
+    }
+
+    /// Rows with this attribute.
+    pub fn is(field: Field, value: impl AsRef<[u8]>) -> Self {
+        Self::term(attribute(field, value.as_ref()))
+    }
+
+    /// The same for an optional filter.
+    pub fn filter(field: Field, value: Option<impl ToString>) -> Self {
+        value.map_or(Self::Everything, |value| Self::is(field, value.to_string()))
+    }
+
+    /// Rows with any of these values.
+    pub fn one_of(field: Field, values: impl IntoIterator<Item = impl ToString>) -> Self {
+        Self::any(
+            values
+                .into_iter()
+                .map(|value| Self::is(field, value.to_string())),
+        )
+    }
+
+    /// Rows with this phone number, in any format.
+    pub fn number(number: &str) -> Self {
+        Self::is(Field::Number, last_digits(number, DIGITS_MIN))
+    }
+
+    /// Rows with a number that contains the digits of `part`.
+    pub fn digits(part: &str) -> Self {
+        // Country and area codes are in most rows, and would only slow the lookup.
+        let digits = last_digits(part, DIGITS_MIN);
+        let gram = |gram: &str| Self::term(format_args!("d{gram}"));
+        match GRAM.saturating_sub(digits.len()) {
+            0 => Self::all(grams(&digits).map(gram)),
+            1 => {
+                let longer = (0..10).flat_map(|n| [format!("{n}{digits}"), format!("{digits}{n}")]);
+                Self::any(longer.map(|one| gram(&one)).chain([gram(&digits)]))
+            }
+            _ => Self::Everything,
+        }
+    }
+
+    /// Rows with all words of a phrase, in any order.
+    pub fn phrase(zone: Zone, phrase: &Phrase) -> Self {
+        let mut words: Vec<&str> = phrase.words().collect();
+        let prefix = words.pop_if(|_| phrase.is_prefix());
+        let prefix = prefix.map(|prefix| Self::Match(format!("\"{}\"*", word(zone, prefix))));
+        let pairs = bigrams(&words).map(|pair| Self::term(word(zone, &pair)));
+        Self::all(
+            pairs
+                .chain(words.iter().map(|one| Self::term(word(zone, one))))
+                .chain(prefix),
+        )
+    }
+
+    /// Customers whose name contains this lower-case text.
+    pub fn substring(text: &str) -> Self {
+        Self::all(
+            name_grams(text)
+                .iter()
+                .map(|gram| Self::is(Field::NameGram, gram)),
+        )
+    }
+
+    /// The conjunction.
+    pub fn all(parts: impl IntoIterator<Item = Self>) -> Self {
+        Self::join(parts, " AND ", Self::Everything)
+    }
+
+    /// The disjunction.
+    pub fn any(parts: impl IntoIterator<Item = Self>) -> Self {
+        Self::join(parts, " OR ", Self::Nothing)
+    }
+
+    fn join(parts: impl IntoIterator<Item = Self>, operator: &str, neutral: Self) -> Self {
+        let mut operands = Vec::new();
+        for part in parts.into_iter().filter(|part| *part != neutral) {
+            let Self::Match(operand) = part else {
+                return part;
+            };
+            operands.push(operand);
+        }
+        match operands.is_empty() {
+            true => neutral,
+            false => Self::Match(format!("({})", operands.join(operator))),
+        }
+    }
+}
+
+/// Up to `count` digits from the end of a text, without its other characters.
+pub fn last_digits(text: &str, count: usize) -> String {
+    let mut digits: String = text.chars().filter(char::is_ascii_digit).collect();
+    digits.drain(..digits.len().saturating_sub(count));
+    digits
+}
+
+/// The numbers in a text, each with its byte offset and without separators.
+pub fn digit_runs(text: &str) -> Vec<(usize, String)> {
+    let (mut runs, mut gap) = (Vec::<(usize, String)>::new(), usize::MAX);
+    for (at, letter) in text.char_indices() {
+        let digit = match letter {
+            '０'..='９' => char::from_digit(u32::from(letter) - u32::from('０'), 10),
+            _ => Some(letter).filter(char::is_ascii_digit),
+        };
+        let Some(digit) = digit else {
+            gap = if " -/().".contains(letter) {
+                gap.saturating_add(1)
+            } else {
+                usize::MAX
+            };
+            continue;
+        };
+        match runs.last_mut().filter(|_| gap <= SEPARATORS_MAX) {
+            Some((_, run)) => run.push(digit),
+            None => runs.push((at, digit.into())),
+        }
+        gap = 0;
+    }
+    runs
+}
+
+/// FNV-1a, which is stable between builds.
+pub(super) fn hash<'b>(bytes: impl IntoIterator<Item = &'b u8>) -> u64 {
+    bytes.into_iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
+        (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3)
+    })
+}
+
+/// A collision only adds a candidate.
+fn attribute(field: Field, value: &[u8]) -> String {
+    let hash = hash([field as u8].iter().chain(value));
+    format!("h{:x}", (hash ^ (hash >> 40)) & 0xff_ffff_ffff)
+}
+
+fn word(zone: Zone, word: &str) -> String {
+    format!(
+        "{}{}",
+        char::from(zone as u8),
+        &word[..word.floor_char_boundary(WORD_BYTES)]
+    )
+}
+
+fn grams(digits: &str) -> impl Iterator<Item = &str> {
+    (0..=digits.len().saturating_sub(GRAM)).map(|at| &digits[at..digits.len().min(at + GRAM)])
+}
+
+/// Pairs of adjacent characters in scripts without spaces, where single ones are too common to narrow a search.
+fn bigrams(words: &[&str]) -> impl Iterator<Item = String> {
+    let is_character = |word: &&str| !word.is_ascii() && word.chars().count() == 1;
+    words
+        .windows(2)
+        .filter(move |pair| pair.iter().all(is_character))
+        .map(|pair| pair.concat())
+}
+
+/// Trigrams, and each non-ASCII character, since a Chinese name may have only two.
+fn name_grams(name: &str) -> Vec<String> {
+    let letters: Vec<char> = name.chars().collect();
+    let singles = letters
+        .iter()
+        .filter(|letter| !letter.is_ascii())
+        .map(char::to_string);
+    letters
+        .windows(3)
+        .map(String::from_iter)
+        .chain(singles)
+        .collect()
+}

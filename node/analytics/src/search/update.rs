@@ -1,0 +1,129 @@
+//! Applies the change feed to the index.
+
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+use rusqlite::{Connection, Result};
+use strowger_core::ids::CallId;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::state::decode_row;
+use strowger_core::tables::calls::RECORDING;
+use strowger_core::tables::conversations::{CLOSED_CONVERSATION, CONVERSATION};
+
+use super::store::{self, Collection};
+use super::subjects::{self, call_link};
+use super::terms::{Document, Field, Query};
+use crate::feed::Change;
+
+/// Raise it with any change of the terms, including the order of [`Field`]. The index is then rebuilt.
+const VERSION: u32 = 1;
+
+/// The DDL of an empty index.
+pub(crate) fn schema() -> String {
+    format!(
+        "/* terms {VERSION} of {:?} */ {}",
+        sources(),
+        store::schema()
+    )
+}
+
+/// The tables that it follows. All searchable text is personal data.
+pub(crate) fn sources() -> &'static [Table] {
+    static SOURCES: LazyLock<Vec<Table>> =
+        LazyLock::new(|| subjects::TABLES.iter().map(|one| one.table).collect());
+    &SOURCES
+}
+
+/// Replaces the documents of changed rows, which are in key order.
+pub(crate) fn update(
+    db: &Connection,
+    rows: &dyn RowsRead,
+    table: Table,
+    changes: &[Change],
+) -> Result<()> {
+    update_subjects(db, rows, table, changes)?;
+    let leading_ids = changes
+        .iter()
+        .filter_map(|(key, _)| key.first_chunk().copied().map(u64::from_be_bytes));
+    // FTS5 starts a new segment whenever a rowid falls, so ids are sorted.
+    match table {
+        Table::Conversation | Table::ConversationMessage => {
+            update_conversations(db, rows, leading_ids.collect())
+        }
+        Table::ClosedConversation => {
+            update_conversations(db, rows, leading_ids.map(|key| !key).collect())
+        }
+        Table::Recording | Table::Transcript => leading_ids.into_iter().try_for_each(|id| {
+            let document = RECORDING
+                .read(rows, &id.to_be_bytes())
+                .map(|row| Document::recording(rows, &row));
+            Collection::Recordings.replace(db, id, document.as_ref())
+        }),
+        Table::Case => changes.iter().try_for_each(|(key, value)| {
+            let document = value
+                .as_deref()
+                .and_then(decode_row)
+                .map(|row| Document::case(&row));
+            Collection::Cases.replace(db, trailing_id(key), document.as_ref())
+        }),
+        _ => Ok(()),
+    }
+}
+
+fn update_subjects(
+    db: &Connection,
+    rows: &dyn RowsRead,
+    table: Table,
+    changes: &[Change],
+) -> Result<()> {
+    let Some(declared) = subjects::find(table) else {
+        return Ok(());
+    };
+    for (key, value) in changes {
+        let document = value
+            .as_ref()
+            .map(|value| (declared.describe)(rows, key, value));
+        if table != Table::Cdr {
+            store::replace_row(db, table, key, document)?;
+            continue;
+        }
+        Collection::Calls.replace(db, trailing_id(key), document.as_ref())?;
+        if let Some(call) = document.and_then(|document| document.erased_call) {
+            mark_recordings(db, rows, call)?;
+        }
+    }
+    Ok(())
+}
+
+/// An erased CDR no longer names the person, so it cannot lead the erasure to its remaining recordings.
+fn mark_recordings(db: &Connection, rows: &dyn RowsRead, call: CallId) -> Result<()> {
+    for key in store::keys(
+        db,
+        Table::Recording,
+        &Query::is(Field::Parent, call_link(call)),
+        usize::MAX,
+    )? {
+        let value = rows.get(Table::Recording, &key);
+        update_subjects(db, rows, Table::Recording, &[(key, value)])?;
+    }
+    Ok(())
+}
+
+/// Indexes the stored customer id, not the one after merges: a merge can be undone without a write here.
+fn update_conversations(db: &Connection, rows: &dyn RowsRead, ids: BTreeSet<u64>) -> Result<()> {
+    for id in ids {
+        let row = CONVERSATION
+            .read(rows, &id.to_be_bytes())
+            .or_else(|| CLOSED_CONVERSATION.read(rows, &(!id).to_be_bytes()));
+        Collection::Conversations.replace(
+            db,
+            id,
+            row.map(|row| Document::conversation(rows, &row)).as_ref(),
+        )?;
+    }
+    Ok(())
+}
+
+fn trailing_id(key: &[u8]) -> u64 {
+    key.last_chunk().copied().map_or(0, u64::from_be_bytes)
+}
