@@ -248,7 +248,8 @@ struct Dossier<'a> {
 impl<'a> Dossier<'a> {
     fn new(context: &'a NodeContext, subject: &'a Subject, handle: Handle) -> Self {
         let (rows, traces) = (context.cluster.rows(), subject.traces());
-        let conversations = conversations_of(&*rows, &traces);
+        let candidates = subject.rows(&*rows, &context.analytics);
+        let conversations = conversations_of(&candidates, &traces);
         let cases = conversations
             .iter()
             .filter_map(|row| read::anonymous_case(&*rows, row));
@@ -259,9 +260,10 @@ impl<'a> Dossier<'a> {
             .into_iter()
             .filter(|table| part_of(*table).is_some())
         {
-            let keys = traces.disclosed_rows(&*rows, table, limits::PERSON_ROWS_MAX);
+            let keys = traces.disclosed_rows(&candidates, table, limits::PERSON_ROWS_MAX);
             found.extend(keys.into_iter().map(|key| (table, key)));
         }
+        drop(candidates);
         Self {
             context,
             subject,

@@ -14,7 +14,7 @@ use crate::subject::Subject;
 
 const ROWS: &str = "unlinked calls, conversations and campaign tasks";
 
-/// Each action with its instructions. With `rows`, a full scan omits the addresses that no other client has rows of.
+/// Each action with its instructions. With `rows`, it omits the addresses that no other client has rows of.
 pub fn manual_actions(
     subject: &Subject,
     rows: Option<&dyn RowsRead>,

@@ -1,12 +1,13 @@
 //! Finds the rows that speak of somebody who is being erased, and has them erased.
 //!
-//! The leader does it: first all cards, then one person after the other in all tables. Large ones take minutes, and no
-//! call waits for that: the tables are read without a lock, and only a few rows are erased at once. How far the search
-//! has come is committed, so that the next leader goes on there.
+//! The leader first removes all customer records, then searches the tables for one person at a time: through the
+//! search index, or else by a scan. It holds no lock and erases in small batches, so no call waits. Its position is
+//! committed, and the next leader resumes there.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use strowger_analytics::search::{SearchIndex, SubjectRows};
 use strowger_core::crm::personal_data::{ErasureAction, SubjectScanner, searched_tables};
 use strowger_core::crm::{EraseBatch, ErasureMatch, ErasureRow};
 use strowger_core::ids::ErasureId;
@@ -74,9 +75,15 @@ async fn go_on(context: &NodeContext, next: Next) -> Result<(), String> {
         // With a place behind which to search, the answer can never be that all is searched.
         Next::Card(row) => (row, Vec::new(), Some(ErasureMatch::new(Table::Cdr, b""))),
         Next::Search(row, site) => {
-            let rows = context.cluster.rows();
+            let (rows, analytics) = (context.cluster.rows(), Arc::clone(&context.analytics));
             let searching = tokio::task::spawn_blocking(move || {
-                let (found, next) = search(&*rows, &site, &row, limits::ERASURE_NOTED);
+                let (found, next) = search(
+                    &*rows,
+                    SearchIndex::new(&analytics),
+                    &site,
+                    &row,
+                    limits::ERASURE_NOTED,
+                );
                 (row, found, next)
             });
             searching.await.map_err(|why| why.to_string())?
@@ -109,10 +116,11 @@ async fn propose(
 
 /// Searches on behind the last row that was searched, until enough rows are found or the time is over. Returns the
 /// rows, and the last one that was searched: `None` when all were.
-pub fn search(
-    rows: &dyn RowsRead,
+pub fn search<'a>(
+    rows: &'a dyn RowsRead,
+    index: SearchIndex<'a>,
     site: &Site,
-    row: &ErasureRow,
+    row: &'a ErasureRow,
     patience: Duration,
 ) -> (Vec<ErasureMatch>, Option<ErasureMatch>) {
     let began = Instant::now();
@@ -121,6 +129,7 @@ pub fn search(
         return (found, None);
     };
     let traces = SubjectScanner::new(&row.tenant, site, person);
+    let rows = &SubjectRows::new(rows, index, &row.tenant, person);
     let tables = searched_tables();
     let mut last = row.searched.clone();
     let is_last = |last: &ErasureMatch, table: Table| last.table == table as u8;
@@ -215,7 +224,13 @@ mod tests {
         };
         let site = Site::default();
         for (table, is_last) in [(Table::Cdr, false), (Table::Interaction, true)] {
-            let (found, next) = search(&rows, &site, &erasure, limits::ERASURE_NOTED);
+            let (found, next) = search(
+                &rows,
+                SearchIndex::default(),
+                &site,
+                &erasure,
+                limits::ERASURE_NOTED,
+            );
             assert_eq!(found, [ErasureMatch::new(table, vec![1])]);
             assert_eq!(next.is_none(), is_last, "{table:?}");
             erasure.searched = next;

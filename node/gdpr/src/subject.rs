@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use strowger_analytics::Analytics;
+use strowger_analytics::search::{SearchIndex, SubjectRows};
 use strowger_core::conversation::ConversationRow;
 use strowger_core::conversation::read::{conversation, customers_at};
 use strowger_core::crm::ownership::own_emails;
@@ -29,6 +31,16 @@ pub struct Subject {
 }
 
 impl Subject {
+    /// The store, narrowed to the rows that may concern the person.
+    pub fn rows<'a>(&'a self, rows: &'a dyn RowsRead, analytics: &'a Analytics) -> SubjectRows<'a> {
+        SubjectRows::new(
+            rows,
+            SearchIndex::new(analytics),
+            &self.tenant,
+            &self.person,
+        )
+    }
+
     /// Decides which rows are the person's.
     pub fn traces(&self) -> SubjectScanner<'_> {
         SubjectScanner::new(&self.tenant, &self.site, &self.person)

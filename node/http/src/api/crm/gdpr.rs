@@ -18,7 +18,6 @@ use strowger_core::crm::erasure::ManualAction;
 use strowger_core::crm::field::is_email;
 use strowger_core::crm::merge::canonical_id;
 use strowger_core::crm::ownership::own_emails;
-use strowger_core::crm::personal_data::SubjectScanner;
 use strowger_core::crm::rules::customers::{customers_by_number, read_customer};
 use strowger_core::crm::sharing::{SharedAddresses, shared_addresses};
 use strowger_core::crm::{DataSubject, EraseRequest, ErasureRow, keys};
@@ -232,7 +231,9 @@ pub async fn preview(
     let subject = Arc::new(find(&context, whom, is_scoped).await?);
     let permit = scan_permit(&context)?;
     let open = open_items(&context, Arc::clone(&subject)).await?;
+    let analytics = Arc::clone(&context.analytics);
     read_blocking(&context, move |rows| {
+        let rows = &subject.rows(rows, &analytics);
         let preview = subject.traces().preview(rows);
         let actions = manual_actions(&subject, Some(rows));
         drop(permit);
@@ -252,6 +253,7 @@ pub(super) async fn delete_conversations(
     id: CustomerId,
 ) -> Result<(), ApiError> {
     let (tenant, site) = tenant_and_site(context)?;
+    let analytics = Arc::clone(&context.analytics);
     let linked = read_blocking(context, move |rows| {
         let mut person = DataSubject::scoped(
             rows,
@@ -259,9 +261,15 @@ pub(super) async fn delete_conversations(
             SharedAddresses::new(),
         );
         (person.numbers, person.emails) = (Vec::new(), Vec::new());
+        let subject = Subject {
+            tenant,
+            site,
+            person,
+            hears_all: false,
+        };
         Some(conversations_of(
-            rows,
-            &SubjectScanner::new(&tenant, &site, &person),
+            &subject.rows(rows, &analytics),
+            &subject.traces(),
         ))
     });
     for row in linked.await?.unwrap_or_default() {
