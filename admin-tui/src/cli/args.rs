@@ -296,6 +296,8 @@ pub enum Verb {
         #[command(subcommand)]
         verb: super::pbx::blocklist::BlocklistVerb,
     },
+    /// Search calls, notes, conversations, cases and transcripts
+    Search(Box<super::search::SearchArgs>),
     /// Read and search call transcripts
     Transcript {
         /// The subcommand.

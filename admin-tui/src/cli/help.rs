@@ -21,7 +21,10 @@ const GROUPS: [(&str, &str); 9] = [
         "CRM and outbound",
         "customer record import case segment campaign task dnc",
     ),
-    ("Reporting", "stats target cdr report query statement"),
+    (
+        "Reporting",
+        "stats target cdr search report query statement",
+    ),
     ("Workforce planning", "forecast staffing shift"),
     ("Security", "user token audit ban limit"),
     (

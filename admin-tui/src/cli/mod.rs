@@ -20,6 +20,7 @@ mod pbx;
 pub mod quality;
 mod recording;
 mod reject_file;
+mod search;
 mod security;
 mod site;
 mod statistics;
@@ -174,6 +175,7 @@ fn carry_out(
         Verb::Actor { verb } => cluster::actor::run(&session()?, verb),
         Verb::Blocklist { verb } => pbx::blocklist::run(&session()?, verb),
         Verb::Fax { verb } => fax::run(&session()?, verb),
+        Verb::Search(args) => search::run(&session()?, *args),
         Verb::Transcript { verb } => transcript::run(&session()?, verb),
         Verb::Training { verb } => training::run(&session()?, verb),
         Verb::Outage { verb } => acd::outage::run(&session()?, verb),

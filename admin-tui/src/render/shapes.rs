@@ -94,6 +94,9 @@ shapes! {
         "ADHERENCE" "adherence_permille", "NOW" "status", "SINCE" "since_at"],
         csv ["agent" "name" "scheduled_ms" "adherent_ms" "worked_ms" "adherence_permille" "state" "activity" "status"
             "since_at"];
+    /// A result of the full-text search.
+    SEARCH_HIT: ["TIME" "at", "KIND" "kind", "ID" "id", "CUSTOMER" "customer", "AGENT" "agent", "TEXT" "snippet"],
+        csv ["at" "kind" "id" "queue" "agent" "customer" "snippet"];
     /// A transcript in a search.
     TRANSCRIPT: ["RECORDING" "recording", "STARTED" "began_at", "QUEUE" "queue", "AGENTS" "agents",
         "STATE" "state", "KEYWORDS" "keywords", "TEXT" "text"],

@@ -52,6 +52,7 @@ mod reviews;
 mod rights;
 mod routes;
 mod say;
+mod search;
 mod secrets;
 mod segments;
 mod site_edits;
@@ -157,6 +158,7 @@ pub use self::rights::{
 };
 pub use self::routes::{FlowTest, FlowTestStep, LookupTest, RouteTest, RouteTrunk};
 pub use self::say::{SITE_SPOKEN, TtsPreviewRequest};
+pub use self::search::{SearchHit, SearchKind, SearchPage};
 pub use self::secrets::{DeskSecureCapture, SecureCaptureResult};
 pub use self::segments::{Exit, Listener, Party, Segment};
 pub use self::site_edits::{

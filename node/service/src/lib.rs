@@ -20,6 +20,7 @@ pub mod reader;
 pub mod recording;
 pub mod response_cache;
 pub mod reverse_scan;
+pub mod search;
 pub mod security;
 pub mod site;
 pub mod statistics;

@@ -10,6 +10,7 @@ mod gdpr;
 mod operations;
 mod portal;
 pub(super) mod requests;
+mod search;
 mod snapshot;
 mod sql;
 

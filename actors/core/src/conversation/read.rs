@@ -36,23 +36,6 @@ pub(crate) fn closed_conversation(
     )
 }
 
-/// Closed conversations, newest first.
-pub fn closed_before(
-    rows: &(impl RowsRead + ?Sized),
-    before: InteractionId,
-    limit: usize,
-) -> Vec<ConversationRow> {
-    let page = rows.scan(
-        Table::ClosedConversation,
-        &[],
-        Some(&keys::closed(before)),
-        limit,
-    );
-    page.iter()
-        .filter_map(|(_, value)| decode_closed(rows, value))
-        .collect()
-}
-
 /// A customer merge does not rewrite closed conversations.
 fn decode_closed(rows: &(impl RowsRead + ?Sized), value: &[u8]) -> Option<ConversationRow> {
     let mut row: ConversationRow = decode_row(value)?;

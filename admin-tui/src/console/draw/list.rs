@@ -58,12 +58,15 @@ pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Pane,
             (0, View::Anyone) if app.filter().trim().is_empty() => {
                 app.translations().translate("type a name or number")
             }
-            (0, View::Anyone) => app
+            (0, View::Anyone) if !grid.has_more => app
                 .translations()
                 .translate("no match for this name or number"),
-            (0, View::History) if grid.has_more => app
+            (0, View::History | View::Anyone) if grid.has_more => app
                 .translations()
                 .translate("no recent match: add a day, such as yesterday or 2026-11-22"),
+            (0, _) if grid.has_more => app
+                .translations()
+                .translate("no match so far: only part of the list was read"),
             (0, _) => app.translations().translate("none"),
             _ if grid.has_more => among.as_str(),
             _ => app.translations().translate("nothing matches the filter"),

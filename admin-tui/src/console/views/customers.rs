@@ -198,7 +198,7 @@ pub fn global_search(look: &ViewContext<'_>, filter: &str) -> Grid {
         .extend(customers.map(|customer| customer_row(look, customer)));
     grid.rows.extend(super::history::search_rows(look, filter));
     grid.total = grid.rows.len();
-    grid
+    grid.truncated(super::history::has_more(look, filter))
 }
 
 fn customer_row(look: &ViewContext<'_>, customer: &Customer) -> Row {

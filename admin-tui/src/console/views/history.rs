@@ -56,8 +56,12 @@ pub fn grid(look: &ViewContext<'_>, search: &str) -> Grid {
         ];
         row(TargetKind::Talk, &call.call, cells)
     });
-    Grid::new(&COLUMNS, rows.collect(), look.words)
-        .truncated(page.is_some_and(|page| page.next.is_some()))
+    Grid::new(&COLUMNS, rows.collect(), look.words).truncated(has_more(look, search))
+}
+
+/// True if the search stopped before the oldest call.
+pub fn has_more(look: &ViewContext<'_>, search: &str) -> bool {
+    page(look, search).is_some_and(|page| page.next.is_some())
 }
 
 /// The same calls as rows of the global search.

@@ -34,6 +34,7 @@ mod outbound;
 mod pbx;
 mod quality;
 mod recording;
+mod search;
 mod security;
 mod site;
 mod statistics;
@@ -45,5 +46,5 @@ mod voicemail;
 
 domains! {
     acd, call, cluster, commands, conversation, crm, demo, desktop, fax, ivr, operations,
-    outbound, pbx, quality, recording, security, site, statistics, targets, training, transcript, trunk, voicemail
+    outbound, pbx, quality, recording, search, security, site, statistics, targets, training, transcript, trunk, voicemail
 }

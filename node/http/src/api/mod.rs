@@ -29,6 +29,7 @@ mod pbx;
 mod quality;
 mod recording;
 mod router;
+mod search;
 mod security;
 mod site;
 mod statistics;

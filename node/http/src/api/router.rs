@@ -13,8 +13,8 @@ use strowger_service::{NodeContext, error};
 use super::binding::Route;
 use super::{
     acd, auth, availability, call, cluster, commands, conversation, crm, demo, desktop, fax, ivr,
-    operations, outbound, pages, pbx, quality, recording, security, site, statistics, targets,
-    training, transcript, trunk, voicemail,
+    operations, outbound, pages, pbx, quality, recording, search, security, site, statistics,
+    targets, training, transcript, trunk, voicemail,
 };
 use crate::limits;
 
@@ -43,6 +43,7 @@ fn routes() -> Vec<Route> {
         targets::routes(),
         training::routes(),
         transcript::routes(),
+        search::routes(),
         trunk::routes(),
         voicemail::routes(),
     ]

@@ -1,5 +1,6 @@
 //! An agent's own call history, read from the CDRs, so that retention and erasure apply to it.
 
+use strowger_analytics::search::{Field, Query, SearchIndex};
 use strowger_api::{DeskHistory, DeskPastCall};
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{LegRole, LegRow};
@@ -31,9 +32,21 @@ pub struct Viewer<'a> {
 
 impl Viewer<'_> {
     /// The agent's recent calls before the CDR with the key `before`.
-    pub fn history(&self, rows: &dyn RowsRead, now: TimeMs, before: u64) -> DeskHistory {
+    pub fn history(
+        &self,
+        rows: &dyn RowsRead,
+        index: &SearchIndex<'_>,
+        now: TimeMs,
+        before: u64,
+    ) -> DeskHistory {
         let extension = self.personal_extension();
-        history_page(rows, now, before, |cdr| {
+        let phone = extension.map(|own| Query::number(own.as_str()));
+        let candidates = Query::any(
+            phone
+                .into_iter()
+                .chain([Query::is(Field::Agent, self.agent.as_str())]),
+        );
+        history_page(rows, index, &candidates, now, before, |cdr| {
             let id = cdr.call.0;
             if !self
                 .scope
@@ -129,6 +142,8 @@ impl Viewer<'_> {
 /// A page of the recent calls that `select` lists, before the CDR with the key `before`.
 pub(crate) fn history_page(
     rows: &dyn RowsRead,
+    index: &SearchIndex<'_>,
+    candidates: &Query,
     now: TimeMs,
     before: u64,
     select: impl Fn(&CdrRow) -> Option<DeskPastCall>,
@@ -140,7 +155,7 @@ pub(crate) fn history_page(
     let mut search = CdrScan::begin(filter, Order::NewestFirst(before), rows);
     let mut calls = Vec::new();
     for _ in 0..limits::RECORDS_PER_PORTION / BATCH {
-        for (_, cdr) in search.next_batch(rows, BATCH) {
+        for (_, cdr) in search.next_indexed(rows, index, candidates.clone(), BATCH) {
             calls.extend(select(&cdr));
             if calls.len() == limits::DESK_HISTORY_PAGE {
                 let cursor = Some(cdr.id.0.to_string());

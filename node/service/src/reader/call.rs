@@ -20,6 +20,7 @@ use super::rules::MemoryRow;
 use crate::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
 use crate::crm::customer_names;
 use crate::error::ApiError;
+use crate::search::Query;
 use crate::security::access_scope::{AccessScope, ScopedResource};
 use crate::security::principal::set_audit_target;
 use crate::view::acd::{agent_name, is_outbound_call};
@@ -122,7 +123,9 @@ impl Reader {
 
     /// The next results of a search. Blocks.
     pub fn next_cdrs(&self, search: &mut CdrScan, limit: usize, with_names: bool) -> Vec<api::Cdr> {
-        let found = search.next_batch(self.rows(), limit).into_iter();
+        let found = search
+            .next_indexed(self.rows(), &self.index(), Query::Everything, limit)
+            .into_iter();
         found.map(|(_, row)| self.cdr(&row, with_names)).collect()
     }
 

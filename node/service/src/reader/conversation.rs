@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use strowger_analytics::search::{Collection, Query};
 use strowger_api as api;
 use strowger_core::conversation::{
     Attachment, AttachmentRow, ConversationAction, ConversationRow, Medium, Message, MessageId,
@@ -16,8 +17,8 @@ use tokio::time::{Instant, timeout_at};
 use super::Reader;
 use super::rules::{DiskRow, MemoryRow};
 use crate::commit::wait_stored;
-use crate::crm::customers::read_blocking;
 use crate::error::ApiError;
+use crate::search::{candidates, scope_query};
 use crate::{conversation, view};
 
 /// The longest long poll or search, below the request timeout.
@@ -123,12 +124,13 @@ impl Reader {
         conversation::download(&self.context, row.file.id).await
     }
 
-    /// The newest selected conversations below an id. `is_selected` runs under the state lock.
-    pub async fn conversations(
+    /// The newest selected conversations below an id, with the closed ones if there is an index query for them.
+    /// `is_selected` runs under the state lock. Blocks.
+    pub fn conversations(
         &self,
-        mut before: InteractionId,
+        before: InteractionId,
         limit: usize,
-        with_closed: bool,
+        closed: Option<Query>,
         is_selected: impl Fn(&ConversationRow) -> bool,
     ) -> Result<Vec<api::Conversation>, ApiError> {
         let is_wanted =
@@ -146,20 +148,30 @@ impl Reader {
                 .collect()
         };
         let (enough, deadline) = (found.len() + limit, Instant::now() + TIMEOUT);
-        while with_closed && found.len() < enough {
+        let (index, query) = (
+            self.index(),
+            Query::all([closed.unwrap_or(Query::Nothing), scope_query(&self.scope)]),
+        );
+        for id in candidates(
+            self.rows(),
+            &index,
+            Collection::Conversations,
+            query,
+            0..before.0,
+        )
+        .map(InteractionId)
+        {
+            found.extend(
+                read::conversation(self.rows(), id)
+                    .filter(|row| row.closed().is_some() && is_wanted(row)),
+            );
+            if found.len() >= enough {
+                break;
+            }
             if Instant::now() > deadline {
-                let next =
-                    format!("lower `limit`, or search older conversations with before={before}");
+                let next = format!("lower `limit`, or search older conversations with before={id}");
                 return Err(ApiError::new(code::BUSY, "the search timed out", next));
             }
-            let mut page = read_blocking(&self.context, move |rows| {
-                read::closed_before(rows, before, PAGE)
-            })
-            .await?;
-            let Some(last) = page.last() else { break };
-            before = last.id;
-            page.retain(is_wanted);
-            found.append(&mut page);
         }
         found.sort_by_key(|row| Reverse((row.id, row.revision)));
         found.dedup_by_key(|row| row.id);

@@ -19,6 +19,7 @@ use crate::desktop::directory::search;
 use crate::desktop::faq::FaqIndex;
 use crate::desktop::history::Viewer;
 use crate::error::ApiError;
+use crate::search::Query;
 use crate::security::access_scope::{AccessScope, ScopedResource};
 use crate::security::principal::scope;
 use crate::view::desktop::screen_pop::{screen_pop, targets};
@@ -91,6 +92,8 @@ impl Reader {
             let site = self.site()?;
             return Ok(crate::desktop::history::history_page(
                 self.rows(),
+                &self.index(),
+                &Query::number(own.number.as_str()),
                 self.now(),
                 before,
                 |cdr| view::desktop::portal::past_call(&site, own, cdr),
@@ -102,7 +105,7 @@ impl Reader {
             scope: &self.scope,
             sees_names: self.sees_names(),
         };
-        Ok(viewer.history(self.rows(), self.now(), before))
+        Ok(viewer.history(self.rows(), &self.index(), self.now(), before))
     }
 
     /// The number to dial for one of the agent's due leads. Blocks.

@@ -17,6 +17,7 @@ mod recipients;
 mod recording;
 mod rows;
 mod rules;
+mod search;
 mod security;
 mod statistics;
 mod talk;
@@ -44,6 +45,7 @@ use crate::security::access_scope::{CaseScope, ScopedResource};
 use crate::security::principal::Principal;
 
 pub use self::extract::{ApiState, Bypass, Unscoped};
+pub use self::search::{SearchCursor, SearchRequest};
 pub use self::talk::WritableCall;
 
 /// Reads on behalf of a principal, to which it dereferences.

@@ -1,11 +1,10 @@
 //! Recordings and their audio. Playback is audited.
 
+use strowger_analytics::search::{Collection, Query};
 use strowger_api as api;
 use strowger_core::call::cdr::read_cdr;
 use strowger_core::ids::{CallId, RecordingId};
-use strowger_core::ports::Table;
 use strowger_core::recording::RecordingRow;
-use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_core::training::TrainingRow;
 use strowger_platform::fault::code;
@@ -16,9 +15,10 @@ use strowger_recording::wav::Wav;
 use tokio::sync::mpsc;
 
 use super::Reader;
+use crate::call::cdr_search::ids_around;
 use crate::error::ApiError;
 use crate::recording::links::PlaybackLink;
-use crate::reverse_scan::newest_first;
+use crate::search::candidates;
 use crate::security::access_scope::WithheldNumbers;
 use crate::security::principal::set_audit_target;
 use crate::view::recording::recording;
@@ -45,16 +45,20 @@ impl Reader {
         })
     }
 
-    /// The recordings below an id, newest first. A hidden one yields only its id, as a cursor. Blocks.
-    pub fn recordings(
+    /// Gives `read` the candidates for a query below an id, newest first. A hidden one yields only its id, as a cursor.
+    /// Blocks.
+    pub fn recordings<T>(
         &self,
+        query: Query,
+        (from, to): (Option<TimeMs>, Option<TimeMs>),
         before: u64,
-        since: Option<TimeMs>,
-    ) -> impl Iterator<Item = (RecordingId, Option<RecordingRow>)> {
-        newest_first(self.rows(), Table::Recording, before)
-            .filter_map(|(_, value)| decode_row::<RecordingRow>(&value))
-            .take_while(move |row| Some(row.began_at) >= since)
-            .map(|row| (row.id, self.admit(row)))
+        read: impl FnOnce(&mut dyn Iterator<Item = (RecordingId, Option<RecordingRow>)>) -> T,
+    ) -> T {
+        let period = from.unwrap_or_default()..to.unwrap_or(TimeMs(u64::MAX));
+        let (index, ids) = (self.index(), ids_around(self.rows(), &period, before));
+        let mut rows = candidates(self.rows(), &index, Collection::Recordings, query, ids)
+            .map(|id| (RecordingId(id), self.row_by_key(&id.to_be_bytes())));
+        read(&mut rows)
     }
 
     /// The numbers of a call that are withheld from the principal.

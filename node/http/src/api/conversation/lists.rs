@@ -5,10 +5,11 @@ use axum::extract::{Path, Query};
 use strowger_api as api;
 use strowger_api::ops::{ConversationQuery, InboxQuery, ProblemQuery};
 use strowger_core::conversation::{ConversationRow, Medium};
-use strowger_core::ids::InteractionId;
+use strowger_core::ids::{CaseId, InteractionId};
 use strowger_service::crm::customers::page_limit;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
+use strowger_service::search::{self, Field};
 
 const STATES: [&str; 7] = [
     "open", "closed", "all", "deferred", "waiting", "offered", "active",
@@ -51,6 +52,34 @@ fn matches_filter(query: &ConversationQuery, row: &ConversationRow) -> bool {
             .is_none_or(|address| address.eq_ignore_ascii_case(&row.party.address))
 }
 
+fn index_query(reader: &Reader, query: &ConversationQuery) -> search::Query {
+    let case = query
+        .case
+        .as_deref()
+        .and_then(|id| id.parse::<CaseId>().ok());
+    let attributes = [
+        (Field::Channel, query.channel.clone()),
+        (Field::Account, query.account.clone()),
+        (Field::Queue, query.queue.clone()),
+        (Field::Agent, query.agent.clone()),
+        (Field::Case, case.map(|id| id.to_string())),
+        (
+            Field::Address,
+            query.address.as_deref().map(str::to_ascii_lowercase),
+        ),
+    ];
+    let customer = query
+        .customer
+        .as_deref()
+        .map(|id| reader.customer_query(&id.into()));
+    search::Query::all(
+        attributes
+            .into_iter()
+            .map(|(field, value)| search::Query::filter(field, value))
+            .chain(customer),
+    )
+}
+
 /// Validates the filter, and returns the id that the page begins below.
 fn check_filter(query: &ConversationQuery) -> Result<InteractionId, ApiError> {
     let channels = Medium::ALL.map(Medium::as_str);
@@ -88,10 +117,11 @@ pub async fn list(
         .customer
         .map(|id| reader.follow_merges(&id).to_string());
     let with_closed = matches!(filter.state.as_deref(), Some("closed" | "all"));
-    let found = reader.conversations(before, limit, with_closed, |row| {
-        matches_filter(&filter, row)
+    let found = reader.blocking(move |reader| {
+        let closed = with_closed.then(|| index_query(reader, &filter));
+        reader.conversations(before, limit, closed, |row| matches_filter(&filter, row))
     });
-    found.await.map(Json)
+    found.await?.map(Json)
 }
 
 pub async fn inbox(

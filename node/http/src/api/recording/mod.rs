@@ -20,6 +20,7 @@ use strowger_service::call::cdr_search::NumberFilter;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
 use strowger_service::recording::links::author_key;
+use strowger_service::search::{self, Field};
 use strowger_service::security::principal::set_audit_target;
 use strowger_statistics::StatsGrouping;
 use tokio::sync::mpsc;
@@ -75,14 +76,22 @@ pub async fn list(
                     && reader.withheld(row.call).is_empty()
             })
         };
-        reader
-            .recordings(before.min(end), None)
-            .filter_map(|(_, row)| row)
-            .filter(|row| Some(row.began_at) >= from && to.is_none_or(|to| row.began_at < to))
-            .filter(|row| matches_query(&asked, row) && has_number(row))
-            .take(wanted)
-            .map(|row| reader.recording(&row))
-            .collect()
+        let query = search::Query::all([
+            search::Query::filter(Field::Queue, asked.queue.as_ref()),
+            search::Query::filter(Field::Agent, asked.agent.as_ref()),
+            number
+                .as_ref()
+                .map(NumberFilter::index_query)
+                .unwrap_or_default(),
+        ]);
+        reader.recordings(query, (from, to), before.min(end), |rows| {
+            rows.filter_map(|(_, row)| row)
+                .filter(|row| Some(row.began_at) >= from && to.is_none_or(|to| row.began_at < to))
+                .filter(|row| matches_query(&asked, row) && has_number(row))
+                .take(wanted)
+                .map(|row| reader.recording(&row))
+                .collect()
+        })
     });
     list.await.map(Json)
 }

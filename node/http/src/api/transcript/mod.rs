@@ -14,10 +14,12 @@ use strowger_core::transcript::{Speaker, TranscriptChange, TranscriptRow, Uttera
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 use strowger_service::recording::links::author_key;
+use strowger_service::search::terms::phrase_query;
+use strowger_service::search::{Field, Query as IndexQuery};
 use strowger_statistics::StatsGrouping;
-use tokio::sync::Semaphore;
 
 use super::call::cdrs::{parse_page_cursor, parse_time};
+use super::search::{QUERY_BYTES, SEARCHING};
 use crate::limits;
 
 routes! {
@@ -26,11 +28,9 @@ routes! {
     transcript_request => request,
 }
 
-/// A search is a scan. After this time, it returns what it has, with a cursor.
+/// After this time, a search returns what it has, with a cursor.
 const SCAN_TIME: Duration = Duration::from_secs(1);
-const QUERY_BYTES: usize = 256;
-/// Searches take turns, so that they use at most one core.
-static SCANNING: Semaphore = Semaphore::const_new(1);
+const STATES: [&str; 3] = ["pending", "done", "failed"];
 
 pub async fn show(
     reader: Reader,
@@ -76,7 +76,7 @@ pub async fn search(
     if !search.terms.is_empty() {
         audit(&reader, "search").await?;
     }
-    let permit = SCANNING.acquire().await;
+    let permit = SEARCHING.acquire().await;
     let scan = reader.blocking(move |reader| {
         let _permit = permit;
         search.page(reader, before)
@@ -160,7 +160,7 @@ impl Search {
         if let Some(state) = query
             .state
             .as_deref()
-            .filter(|state| !["pending", "done", "failed"].contains(state))
+            .filter(|state| !STATES.contains(state))
         {
             return Err(ApiError::bad_request(
                 format!("invalid state {state:?}"),
@@ -186,22 +186,48 @@ impl Search {
             .clamp(1, limits::PAGE_MAX);
         let started = Instant::now();
         let mut found = api::TranscriptPage::default();
-        for (id, recording) in reader.recordings(before, self.from) {
-            if let Some(recording) = recording.filter(|row| self.covers(row)) {
-                found.transcripts.extend(self.hit(reader, &recording));
-            }
-            if found.transcripts.len() == wanted || started.elapsed() > SCAN_TIME {
-                found.cursor = Some(hex::encode(id.0.to_be_bytes()));
-                break;
-            }
-        }
+        reader.recordings(
+            self.index_query(reader),
+            (self.from, self.to),
+            before,
+            |rows| {
+                for (id, recording) in rows {
+                    if let Some(recording) = recording.filter(|row| self.covers(row)) {
+                        found.transcripts.extend(self.hit(reader, &recording));
+                    }
+                    if found.transcripts.len() == wanted || started.elapsed() > SCAN_TIME {
+                        found.cursor = Some(hex::encode(id.0.to_be_bytes()));
+                        break;
+                    }
+                }
+            },
+        );
         found
+    }
+
+    fn index_query(&self, reader: &Reader) -> IndexQuery {
+        if !self.terms.is_empty() && !reader.may_search(api::SearchKind::Transcript) {
+            return IndexQuery::Nothing;
+        }
+        let terms = self
+            .terms
+            .iter()
+            .map(|term| phrase_query(term, &reader.mask));
+        IndexQuery::all(terms.chain([
+            reader.scope_query(),
+            IndexQuery::one_of(Field::State, STATES),
+            IndexQuery::filter(Field::State, self.query.state.as_ref()),
+            IndexQuery::filter(Field::Keyword, self.query.keyword.as_ref()),
+            IndexQuery::filter(Field::Queue, self.query.queue.as_ref()),
+            IndexQuery::filter(Field::Agent, self.query.agent.as_ref()),
+        ]))
     }
 
     fn covers(&self, row: &RecordingRow) -> bool {
         let has_queue = |name: &str| row.attribution().has_queue(name);
         let has_agent = |name: &str| row.attribution().has_agent(name);
         row.training.is_none()
+            && Some(row.began_at) >= self.from
             && self.to.is_none_or(|to| row.began_at < to)
             && self.query.queue.as_deref().is_none_or(has_queue)
             && self.query.agent.as_deref().is_none_or(has_agent)

@@ -43,8 +43,8 @@ pub struct Facets {
 /// A search term.
 #[derive(Debug)]
 pub struct Term {
-    text: String,
-    number: Option<NumberFilter>,
+    pub(super) text: String,
+    pub(super) number: Option<NumberFilter>,
 }
 
 /// Turns words into search terms. A phone number that was typed in groups is one term.
@@ -64,6 +64,19 @@ pub fn terms(words: &[&str], site: &Arc<Site>, mask: &Mask) -> Vec<Term> {
 }
 
 impl Facets {
+    /// No conditions.
+    pub fn new(site: Arc<Site>, sees_names: bool) -> Self {
+        Self {
+            site,
+            terms: Vec::new(),
+            sees_names,
+            campaign: None,
+            ivr: None,
+            segment: None,
+            product: None,
+        }
+    }
+
     pub(super) fn matches_facets(
         &self,
         rows: &dyn RowsRead,
@@ -88,7 +101,13 @@ impl Facets {
     }
 
     /// Only what the reader is shown can match; repeated searches would reveal anything else.
-    fn matches(&self, rows: &dyn RowsRead, scope: &AccessScope, row: &CdrRow, term: &Term) -> bool {
+    pub(crate) fn matches(
+        &self,
+        rows: &dyn RowsRead,
+        scope: &AccessScope,
+        row: &CdrRow,
+        term: &Term,
+    ) -> bool {
         let has = |text: &str| text.to_lowercase().contains(&term.text);
         if row.attribution().queues().any(|queue| has(queue.as_str()))
             || row.attribution().agents().any(|agent| has(agent.as_str()))
@@ -100,13 +119,7 @@ impl Facets {
             return true;
         }
         if let Some(number) = &term.number {
-            // A national number starts with a trunk prefix, which the international format lacks.
-            let is_national = number.text.len() > 4;
-            let digits = number
-                .text
-                .strip_prefix('0')
-                .filter(|_| is_national)
-                .unwrap_or(&number.text);
+            let digits = number.without_trunk_prefix();
             let is_in =
                 |own: &str| number.mask.redact_text(own).contains(digits) || number.matches(own);
             return scope.withheld_in_cdr(row).is_empty() && (is_in(&row.from) || is_in(&row.to));

@@ -1,16 +1,17 @@
 //! Searches the stored call records by time, number, queue and agent, in either direction.
 //!
 //! Records lie in the order in which calls ended, so the times of a search are found by bisection.
-//! The records between them are read portion by portion: a search for a rare number neither keeps
-//! other requests waiting nor holds more than a portion in memory.
+//! The search index selects the candidates between them, or else all are read. Each batch reads a bounded number.
 
 pub mod facets;
+mod index_query;
 pub mod misses;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
+use strowger_analytics::search::{Collection, Query, SearchIndex};
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{LegRole, LegRow};
 use strowger_core::cluster::meta::{META_KEY, MetaRow};
@@ -102,6 +103,15 @@ impl NumberFilter {
             || self
                 .without_prefix(own)
                 .is_some_and(|number| self.is_same(&number))
+    }
+
+    /// A national number starts with a trunk prefix, which the international format lacks.
+    fn without_trunk_prefix(&self) -> &str {
+        let is_national = self.text.len() > 4;
+        self.text
+            .strip_prefix('0')
+            .filter(|_| is_national)
+            .unwrap_or(&self.text)
     }
 
     fn is_same(&self, own: &str) -> bool {
@@ -305,10 +315,26 @@ impl CdrScan {
 
     /// Reads on until `limit` records are found, a portion has been read or no record is left.
     pub fn next_batch(&mut self, rows: &dyn RowsRead, limit: usize) -> Vec<(Vec<u8>, CdrRow)> {
+        self.next_indexed(rows, &SearchIndex::default(), Query::Everything, limit)
+    }
+
+    /// The same, reading only the index's candidates if it is available. Records outside `hint` may be skipped.
+    pub fn next_indexed(
+        &mut self,
+        rows: &dyn RowsRead,
+        index: &SearchIndex<'_>,
+        hint: Query,
+        limit: usize,
+    ) -> Vec<(Vec<u8>, CdrRow)> {
+        let query = Query::all([hint, self.filter.index_query(rows, index)]);
         let mut found = Vec::new();
         let mut read = 0;
         while found.len() < limit && read < limits::RECORDS_PER_PORTION && !self.left.is_empty() {
-            let page = self.page(rows);
+            // Pages grow while candidates turn out not to match.
+            let size = limit.saturating_add(read).min(limits::PAGE_MAX);
+            let page = self
+                .candidates(rows, index, &query, size)
+                .unwrap_or_else(|| self.page(rows));
             let mut left = page.left;
             for (key, value) in page.rows {
                 read += 1;
@@ -345,6 +371,32 @@ impl CdrScan {
         } else {
             self.left.start.checked_sub(1)
         }
+    }
+
+    fn candidates(
+        &self,
+        rows: &dyn RowsRead,
+        index: &SearchIndex<'_>,
+        query: &Query,
+        size: usize,
+    ) -> Option<Page> {
+        let ids = index.ids(
+            Collection::Calls,
+            query,
+            self.left.clone(),
+            self.newest_first,
+            size,
+        )?;
+        let left = match ids.last().filter(|_| ids.len() == size) {
+            Some(last) if self.newest_first => self.left.start..*last,
+            Some(last) => last.saturating_add(1)..self.left.end,
+            None => 0..0,
+        };
+        let keys = ids.iter().map(|id| id.to_be_bytes());
+        let rows = keys
+            .filter_map(|key| Some((key.to_vec(), rows.get(Table::Cdr, &key)?)))
+            .collect();
+        Some(Page { rows, left })
     }
 
     fn page(&mut self, rows: &dyn RowsRead) -> Page {
@@ -447,6 +499,22 @@ pub(crate) fn ended_before(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) 
         .rev()
         .find_map(last)
         .unwrap_or(keys.start)
+}
+
+/// A range that contains every id minted in a period. All ids rise with the log, so CDRs date those of other rows too.
+pub(crate) fn ids_around(rows: &dyn RowsRead, period: &Range<TimeMs>, end: u64) -> Range<u64> {
+    let mut ids = 0..end;
+    if ordered_runs(rows, &ids).len() > 1 {
+        return ids;
+    }
+    if period.start.0 > 0 {
+        ids.start = bisect(rows, period.start.before(limits::CALL_MS_MAX), 0..end);
+    }
+    if let Some(latest) = period.end.0.checked_add(limits::CALL_MS_MAX) {
+        ids.end = first_from(rows, bisect(rows, TimeMs(latest), 0..end))
+            .map_or(end, |(id, _)| id.min(end));
+    }
+    ids
 }
 
 /// Splits `keys` where the date stepped back.

@@ -416,3 +416,91 @@ fn an_outcome_leads_to_the_calls_that_figures_count() {
     );
     assert!(found("order", |filter| filter.to = Some(TimeMs(28 * MINUTE))).is_empty());
 }
+
+#[test]
+fn the_index_finds_every_format_of_a_number() {
+    use strowger_core::site::{Numbering, PrivacyLevel, RouteSpec};
+
+    let route = |prefix: &str, prepend: &str| RouteSpec {
+        prefix: prefix.into(),
+        strip: prefix.len(),
+        prepend: prepend.into(),
+        ..RouteSpec::default()
+    };
+    let site = Arc::new(Site {
+        numbering: Numbering {
+            country: "49".into(),
+            area: "30".into(),
+            trunk_prefix: "0".into(),
+            international_prefix: "00".into(),
+        },
+        routes: vec![route("9", ""), route("7", "+49895550")],
+        ..Site::default()
+    });
+    let numbers = [
+        "+493012345678",
+        "03012345678",
+        "903012345678",
+        "12345678",
+        "00493012345678",
+        "54321",
+        "954321",
+        "+493054321",
+        "7123",
+        "0895550123",
+        "1001",
+        "91001",
+        "110",
+        "*97",
+        "anonymous",
+        "+12025555678",
+        "****5678",
+        "",
+    ];
+    let mut rows = strowger_kit::rows::MemRows::default();
+    for (id, number) in (1_u64..).zip(numbers) {
+        rows.replace(
+            Table::Cdr,
+            &id.to_be_bytes(),
+            record(id, number, 0, 0, "Answered"),
+        );
+    }
+    let db = strowger_analytics::sqlite::backfill(&rows, &site).expect("a copy");
+    let indexes = [
+        SearchIndex::from_connection(db.into()),
+        SearchIndex::default(),
+    ];
+    for shows in [
+        PrivacyLevel::Full,
+        PrivacyLevel::LastFour,
+        PrivacyLevel::Nothing,
+    ] {
+        for (number, order) in numbers.into_iter().zip(
+            [Order::OldestFirst(None), Order::NewestFirst(99)]
+                .into_iter()
+                .cycle(),
+        ) {
+            let [indexed, scanned] = indexes.each_ref().map(|index| {
+                let number =
+                    NumberFilter::new(Some(site.clone()), number).with_mask(Mask::new(shows, None));
+                let filter = CdrSearchFilter {
+                    number: Some(number),
+                    ..CdrSearchFilter::default()
+                };
+                let (mut search, mut found) = (CdrScan::begin(filter, order, &rows), Vec::new());
+                while !search.left.is_empty() {
+                    found.extend(
+                        search
+                            .next_indexed(&rows, index, Query::Everything, 2)
+                            .into_iter()
+                            .map(|(_, row)| row.from),
+                    );
+                }
+                found
+            });
+            assert!(!scanned.is_empty());
+            assert_eq!(indexed, scanned, "{number} {shows:?}");
+        }
+    }
+    assert!(indexes[0].is_available());
+}

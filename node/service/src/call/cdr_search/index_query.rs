@@ -1,0 +1,218 @@
+//! Translates a CDR filter into an index query that matches at least the same calls.
+
+use std::collections::BTreeSet;
+
+use strowger_analytics::search::{Collection, Field, GRAM, Query, SearchIndex, last_digits};
+use strowger_core::crm::case::read_case;
+use strowger_core::ids::{CallId, CaseId};
+use strowger_core::number::DIGITS_MIN;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::statistics::counted::DrillDownStat;
+use strowger_core::tables::crm::{CUSTOMER, RECORD};
+
+use super::facets::{Facets, Term};
+use super::misses::Misses;
+use super::{CdrSearchFilter, NumberFilter};
+use crate::search::{customer_query, scope_query};
+use crate::security::access_scope::AccessScope;
+use crate::view::acd::agent_name;
+
+/// The most customers or cases that a query lists. With more, matching calls are frequent enough for a scan.
+const OPERANDS_MAX: usize = 1_000;
+
+impl CdrSearchFilter {
+    pub(super) fn index_query(&self, rows: &dyn RowsRead, index: &SearchIndex<'_>) -> Query {
+        let attributes = [
+            scope_query(&self.scope),
+            Query::filter(Field::Queue, self.queue.as_ref()),
+            Query::filter(Field::Agent, self.agent.as_ref()),
+            Query::filter(Field::Customer, self.customer.as_ref()),
+            Query::filter(Field::Trunk, self.trunk.as_ref()),
+            Query::filter(Field::Client, self.client.as_ref()),
+            Query::filter(Field::Counted, self.counted.map(DrillDownStat::as_str)),
+            Query::filter(Field::Abandoned, self.gave_up.then_some("")),
+        ];
+        let others = [
+            self.team
+                .as_ref()
+                .map(|team| Query::one_of(Field::Agent, team)),
+            self.number.as_ref().map(NumberFilter::index_query),
+            self.outcome
+                .as_ref()
+                .map(|_| index.named(Field::Outcome, |name| self.matches_outcome(name))),
+            self.misses.as_ref().map(Misses::index_query),
+            self.facets
+                .as_ref()
+                .map(|facets| facets.index_query(rows, index, &self.scope)),
+        ];
+        Query::all(attributes.into_iter().chain(others.into_iter().flatten()))
+    }
+}
+
+impl Misses {
+    fn index_query(&self) -> Query {
+        match self {
+            Self::Counted(_, goal, _) if !goal.queues.is_empty() => {
+                Query::one_of(Field::Queue, &goal.queues)
+            }
+            Self::Reviewed(calls) if calls.len() <= OPERANDS_MAX => {
+                Query::one_of(Field::Call, calls)
+            }
+            Self::Canary(run, _) => Query::is(Field::Canary, run.to_string()),
+            Self::Counted(..) | Self::Reviewed(_) => Query::Everything,
+        }
+    }
+}
+
+impl NumberFilter {
+    /// The calls or recordings that may have this number. It uses no digit that the mask hides.
+    pub fn index_query(&self) -> Query {
+        let ending = self.common_ending();
+        if self.mask.shows_numbers() && ending.len() == DIGITS_MIN {
+            Query::number(&ending)
+        } else if self.mask.shows_numbers() && ending.len() < GRAM {
+            Query::digits(&ending)
+        } else if self.mask.hides_names() || ending.len() < GRAM {
+            Query::Everything
+        } else {
+            let digits = self.mask.shows_numbers().then(|| Query::digits(&ending));
+            Query::all([
+                Query::is(Field::Ending, last_digits(&ending, GRAM)),
+                digits.unwrap_or_default(),
+            ])
+        }
+    }
+
+    /// The last digits that every matching number has. The area code or a route's prefix may supply the others.
+    fn common_ending(&self) -> String {
+        let Some(site) = &self.site else {
+            return last_digits(&self.text, DIGITS_MIN);
+        };
+        let complete = self
+            .complete
+            .map_or_else(|| self.text.clone(), |number| number.to_string());
+        let national = complete
+            .strip_prefix(&format!("+{}", site.numbering.country))
+            .unwrap_or(&complete);
+        let prefixes: BTreeSet<&str> = site
+            .routes
+            .iter()
+            .map(|route| route.prepend.as_str())
+            .chain([""])
+            .collect();
+        (0..DIGITS_MIN)
+            .map(|count| last_digits(national, count))
+            .find(|ending| {
+                prefixes
+                    .iter()
+                    .any(|prefix| self.is_same(&format!("{prefix}{ending}")))
+            })
+            .unwrap_or_else(|| last_digits(national, DIGITS_MIN))
+    }
+}
+
+impl Facets {
+    fn index_query(
+        &self,
+        rows: &dyn RowsRead,
+        index: &SearchIndex<'_>,
+        scope: &AccessScope,
+    ) -> Query {
+        let terms = self
+            .terms
+            .iter()
+            .map(|term| self.term_query(rows, index, scope, term));
+        let segment = self
+            .segment
+            .as_ref()
+            .map(|name| calls_of_customers(rows, index, &Query::is(Field::Segment, name)));
+        let product = self
+            .product
+            .as_ref()
+            .and_then(|id| self.calls_about(rows, index, id));
+        let attributes = [
+            Query::filter(Field::Campaign, self.campaign.as_ref()),
+            Query::filter(Field::Ivr, self.ivr.as_ref()),
+        ];
+        Query::all(terms.chain(segment).chain(product).chain(attributes))
+    }
+
+    /// The counterpart of [`Self::matches`].
+    pub(crate) fn term_query(
+        &self,
+        rows: &dyn RowsRead,
+        index: &SearchIndex<'_>,
+        scope: &AccessScope,
+        term: &Term,
+    ) -> Query {
+        let has = |text: &str| text.to_lowercase().contains(&term.text);
+        let mut parts = Vec::new();
+        if let Some(number) = &term.number {
+            // Candidates that hidden digits select would show in cursors and response times.
+            if !number.mask.shows_numbers() {
+                return Query::Everything;
+            }
+            parts.extend([
+                Query::digits(number.without_trunk_prefix()),
+                number.index_query(),
+            ]);
+        } else {
+            parts.push(index.named(Field::Disposition, |name| name.starts_with(&term.text)));
+            parts.push(Query::one_of(Field::Call, call_with_suffix_of(&term.text)));
+            if !scope.is_client_scope() {
+                let agents =
+                    self.site.agents.keys().filter(|agent| {
+                        agent_name(&self.site, agent).is_some_and(|name| has(&name))
+                    });
+                parts.push(Query::one_of(Field::Agent, agents));
+            }
+            if self.sees_names {
+                parts.push(calls_of_customers(
+                    rows,
+                    index,
+                    &Query::substring(&term.text),
+                ));
+            }
+        }
+        parts.extend(
+            [Field::Queue, Field::Agent, Field::Outcome].map(|field| index.named(field, has)),
+        );
+        Query::any(parts)
+    }
+
+    fn calls_about(
+        &self,
+        rows: &dyn RowsRead,
+        index: &SearchIndex<'_>,
+        product: &str,
+    ) -> Option<Query> {
+        let query = Query::is(Field::Product, product);
+        let cases = index
+            .ids(Collection::Cases, &query, 0..u64::MAX, false, OPERANDS_MAX)
+            .filter(|ids| ids.len() < OPERANDS_MAX)?;
+        let cases = cases
+            .into_iter()
+            .filter_map(|id| read_case(rows, &self.site.tenant, CaseId(id)));
+        let leads = index.keys(Table::Record, &query, OPERANDS_MAX)?;
+        let of_leads = leads
+            .iter()
+            .filter_map(|key| call_with_suffix_of(RECORD.read(rows, key)?.content.id.as_str()));
+        Some(Query::one_of(
+            Field::Call,
+            cases.flat_map(|case| case.calls).chain(of_leads),
+        ))
+    }
+}
+
+/// A lead's id differs from its call's only in the prefix.
+fn call_with_suffix_of(id: &str) -> Option<CallId> {
+    format!("call_{}", id.split_once('_')?.1).parse().ok()
+}
+
+fn calls_of_customers(rows: &dyn RowsRead, index: &SearchIndex<'_>, customers: &Query) -> Query {
+    let Some(keys) = index.keys(Table::Customer, customers, OPERANDS_MAX) else {
+        return Query::is(Field::HasCustomer, "");
+    };
+    let customers = keys.iter().filter_map(|key| CUSTOMER.read(rows, key));
+    Query::any(customers.map(|one| customer_query(rows, &one.tenant, &one.profile.id)))
+}

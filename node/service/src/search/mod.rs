@@ -1,0 +1,99 @@
+//! Full-text search, and the candidates that filtered lists take from the search index.
+
+pub mod terms;
+
+use std::ops::Range;
+
+use strowger_analytics::search::{Collection, SearchIndex};
+pub use strowger_analytics::search::{Field, Query};
+use strowger_core::crm::merge::merged_into;
+use strowger_core::ids::{CustomerId, TenantId};
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::scan::scan_all;
+
+use crate::reverse_scan::newest_first;
+use crate::security::access_scope::AccessScope;
+
+/// Candidates per index lookup.
+const PAGE: usize = 256;
+
+/// The calls and conversations that a scope may include.
+pub(crate) fn scope_query(scope: &AccessScope) -> Query {
+    match scope {
+        AccessScope::Everything => Query::Everything,
+        AccessScope::Queues(queues, _) => Query::one_of(Field::Queue, queues),
+        AccessScope::Client(client) => Query::is(Field::Client, client.name.as_str()),
+        AccessScope::Agent(agent, _) => Query::is(Field::Agent, agent.as_str()),
+        AccessScope::Extension(_) => Query::Nothing,
+    }
+}
+
+/// The rows of a customer, including those under the ids of merged duplicates.
+pub(crate) fn customer_query(rows: &dyn RowsRead, tenant: &TenantId, id: &CustomerId) -> Query {
+    let former = merged_into(rows, tenant, id);
+    Query::one_of(
+        Field::Customer,
+        former.iter().map(|row| &row.from).chain([id]),
+    )
+}
+
+/// The ids that may match, newest first. Where the index cannot answer, it continues with every stored id. Blocks.
+pub(crate) fn candidates<'a>(
+    rows: &'a dyn RowsRead,
+    index: &'a SearchIndex<'_>,
+    collection: Collection,
+    query: Query,
+    mut range: Range<u64>,
+) -> Box<dyn Iterator<Item = u64> + 'a> {
+    let pages = std::iter::from_fn(move || -> Option<Box<dyn Iterator<Item = u64> + 'a>> {
+        let left = Some(std::mem::take(&mut range)).filter(|left| !left.is_empty())?;
+        let Some(page) = index.ids(collection, &query, left.clone(), true, PAGE) else {
+            return Some(Box::new(
+                stored_ids(rows, collection, left.end).take_while(move |id| *id >= left.start),
+            ));
+        };
+        if let Some(last) = page.get(PAGE - 1) {
+            range = left.start..*last;
+        }
+        Some(Box::new(page.into_iter()))
+    });
+    Box::new(pages.flatten())
+}
+
+fn stored_ids(
+    rows: &dyn RowsRead,
+    collection: Collection,
+    before: u64,
+) -> Box<dyn Iterator<Item = u64> + '_> {
+    let id = |(key, _): (Vec<u8>, Vec<u8>)| key.last_chunk().copied().map(u64::from_be_bytes);
+    let all = |table| -> Vec<u64> {
+        scan_all(rows, table, Vec::new(), None)
+            .filter_map(id)
+            .take_while(|id| *id < before)
+            .collect()
+    };
+    match collection {
+        Collection::Calls => Box::new(newest_first(rows, Table::Cdr, before).filter_map(id)),
+        Collection::Recordings => {
+            Box::new(newest_first(rows, Table::Recording, before).filter_map(id))
+        }
+        Collection::Cases => Box::new(all(Table::Case).into_iter().rev()),
+        Collection::Conversations => {
+            let mut open = all(Table::Conversation);
+            let closed = scan_all(
+                rows,
+                Table::ClosedConversation,
+                Vec::new(),
+                Some((!before).to_be_bytes().into()),
+            );
+            let mut closed = closed.filter_map(id).map(|id| !id).peekable();
+            Box::new(std::iter::from_fn(move || {
+                let newest = *open.last().max(closed.peek())?;
+                open.pop_if(|id| *id == newest);
+                closed.next_if_eq(&newest);
+                Some(newest)
+            }))
+        }
+        Collection::Rows => unreachable!("these rows are looked up by key"),
+    }
+}
