@@ -21,6 +21,7 @@ use super::ivr::tts::SayArgs;
 use super::operations::alarm::AlarmVerb;
 use super::operations::dead_letter::DeadLetterVerb;
 use super::outbound::campaign::CampaignVerb;
+use super::outbound::list::LeadListVerb;
 use super::outbound::task::{OptOutVerb, TaskVerb};
 use super::pbx::extension::{ExtensionVerb, ListVerb};
 use super::pbx::hours::HoursVerb;
@@ -234,6 +235,12 @@ pub enum Verb {
         /// The subcommand.
         #[command(subcommand)]
         verb: CampaignVerb,
+    },
+    /// Lead lists of campaigns
+    List {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: LeadListVerb,
     },
     /// Campaign tasks (call list entries)
     Task {

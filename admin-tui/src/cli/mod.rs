@@ -49,6 +49,7 @@ use self::cluster::node::ClusterVerb;
 use self::crm::customer::CustomerVerb;
 use self::crm::record::RecordVerb;
 use self::outbound::campaign::CampaignVerb;
+use self::outbound::list::LeadListVerb;
 use self::outbound::task::{OptOutVerb, TaskVerb};
 use self::pbx::extension::ExtensionVerb;
 use self::pbx::phone::PhoneVerb;
@@ -147,6 +148,7 @@ fn carry_out(
         Verb::Customer { verb } => crm::customer::run(&session()?, verb),
         Verb::Segment { verb } => crm::segments::run(&session()?, verb),
         Verb::Campaign { verb } => outbound::campaign::run(&session()?, verb),
+        Verb::List { verb } => outbound::list::run(&session()?, verb),
         Verb::Task { verb } => outbound::task::run(&session()?, verb),
         Verb::Optout { verb, client } => outbound::task::opt_out(&session()?, verb, client),
         Verb::Statement { verb } => statistics::statement::run(&session()?, &verb),
@@ -230,6 +232,9 @@ fn patience(verb: &Verb) -> Duration {
         }
         | Verb::Campaign {
             verb: CampaignVerb::Try { .. },
+        }
+        | Verb::List {
+            verb: LeadListVerb::Import { .. } | LeadListVerb::Export { .. },
         }
         | Verb::Task {
             verb: TaskVerb::Import { .. } | TaskVerb::Export { .. },

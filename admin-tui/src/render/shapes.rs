@@ -513,7 +513,12 @@ shapes! {
         csv ["at" "number" "agent" "disposition" "outcome" "call" "recording" "result"];
     /// Rows of a file of people to be called.
     TASKS_TAKEN: ["NEW" "made", "KNOWN" "known", "REJECTED" "rejects", "REACHED" "reached"],
-        csv ["made" "known" "rejects" "reached"];
+        csv ["made" "known" "rejects" "reached" "finished" "dnc"];
+    /// A lead list.
+    LEAD_LIST: ["CAMPAIGN" "campaign", "LIST" "name", "STATE" "state", "PRIORITY" "priority", "LEADS" "leads",
+        "LEFT" "left", "ATTEMPTED" "attempted", "REACHED" "reached", "CONVERTED" "converted", "EXPIRES" "expires_at"],
+        csv ["campaign" "name" "state" "operation" "priority" "leads" "left" "attempted" "reached" "converted"
+            "results" "recycled" "not_recycled" "created_at" "expires_at"];
     /// The result of an import's dry run.
     DRY_RUN: ["ROWS" "rows", "VALID" "valid", "REJECTED" "rejected"],
         csv ["rows" "valid" "rejected" "dry_run"];

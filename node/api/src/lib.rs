@@ -30,6 +30,7 @@ mod import_runs;
 mod imports;
 mod jobs;
 mod ladder;
+mod lead_lists;
 mod limits;
 mod live;
 mod mailboxes;
@@ -120,6 +121,9 @@ pub use self::import_runs::{ImportRun, SparedRow};
 pub use self::imports::ImportCheck;
 pub use self::jobs::{Job, JobFilter, JobQueue, JobsChanged};
 pub use self::ladder::{Ladder, LadderStep, SipTrace};
+pub use self::lead_lists::{
+    LeadList, LeadListEdit, LeadRequest, LeadTreatment, RecycleRequest, TaskLead,
+};
 pub use self::limits::{Ban, Limit, LimitReport, LimitedCall, ManualBan, NewBan};
 pub use self::live::{Agent, AgentParty, Call, Leg, Queue, Registration};
 pub use self::mailboxes::{ForwardVoicemail, Mailbox, VoicemailMessage};

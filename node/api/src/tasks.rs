@@ -168,6 +168,12 @@ pub struct Task {
     /// Its variant, answers and message.
     #[serde(default)]
     pub response: super::TaskResponse,
+    /// The last dial result, or `new`, `sent`, `finished`, `expired`, `dropped` or `dnc`.
+    #[serde(default)]
+    pub result: String,
+    /// Its list, columns and alternate numbers; `null` for a plain task.
+    #[serde(default)]
+    pub lead: Option<super::TaskLead>,
 }
 
 /// A page of tasks.
@@ -227,6 +233,18 @@ pub struct CreateTaskRequest {
     /// Variables of an agentless campaign, such as `appointment` or `email`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub data: BTreeMap<String, String>,
+    /// Dials it next.
+    #[serde(default)]
+    pub priority: bool,
+    /// Its list, which is created if necessary. With `priority` or `lead`, the default is `default`.
+    #[serde(default)]
+    pub list: Option<String>,
+    /// Its lead data.
+    #[serde(default)]
+    pub lead: Option<super::LeadRequest>,
+    /// Adds it to a list even if the person's lead is finished.
+    #[serde(default)]
+    pub recycle: bool,
 }
 
 /// A request to reschedule a task.
@@ -250,14 +268,20 @@ pub struct NextCall {
     pub why: Option<String>,
 }
 
-/// A batch of call list rows. People who have an open task, or were already reached, are skipped.
+/// A batch of call list rows. People who have an open or finished task in the campaign are skipped.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct TaskUpload {
     /// The rows, at most 1,000.
     pub rows: Vec<TaskLine>,
-    /// Also adds the people whom the campaign has already reached.
+    /// Also adds the people whose task is finished.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub recycle: bool,
+    /// The order of the headings in `lead.columns`.
+    #[serde(default)]
+    pub columns: Vec<String>,
+    /// Applied to the list before any row is added.
+    #[serde(default)]
+    pub settings: Option<super::LeadListEdit>,
 }
 
 /// A call list row.
@@ -286,6 +310,12 @@ pub struct TaskLine {
     /// Variables of an agentless campaign, such as `appointment` or `email`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub data: BTreeMap<String, String>,
+    /// Dials it next.
+    #[serde(default)]
+    pub priority: bool,
+    /// Its lead data.
+    #[serde(default)]
+    pub lead: Option<super::LeadRequest>,
 }
 
 /// The result of a call list upload.
@@ -296,11 +326,23 @@ pub struct TasksImported {
     pub made: u64,
     /// Rows that already had an open task in the campaign.
     pub known: u64,
-    /// Rows that were skipped because the campaign has already reached the person.
+    /// Rows that were skipped because the person's task is finished: reached, exhausted, invalid or dropped.
     #[serde(default)]
     pub reached: u64,
     /// Rejected lines.
     pub rejects: Vec<CustomerReject>,
+    /// Those of `known` whose open lead is not on this list.
+    #[serde(default)]
+    pub elsewhere: u64,
+    /// Rows that their status finishes.
+    #[serde(default)]
+    pub finished: u64,
+    /// Rows that are marked do-not-call, or on the DNC list.
+    #[serde(default)]
+    pub dnc: u64,
+    /// Accepted lines with a number that is not dialled.
+    #[serde(default)]
+    pub warnings: Vec<CustomerReject>,
 }
 
 /// An entry in the do-not-call (DNC) list.

@@ -161,3 +161,15 @@ pub const FAQ_FOUND_MAX: usize = 50;
 
 /// One answer looks for so long for customers whom a formula picks. The next request goes on.
 pub const TRY_TIME: Duration = Duration::from_secs(2);
+
+/// Bytes of a lead list's name.
+pub const LIST_NAME_BYTES: usize = 100;
+
+/// Bytes of a heading in a lead list, and of an entry in a recycle request.
+pub const LIST_HEADING_BYTES: usize = 256;
+
+/// Entries of a recycle request.
+pub const RECYCLE_ENTRIES: usize = 100;
+
+/// Bytes of lead text in one command, so that it fits a log entry.
+pub const LEAD_BATCH_BYTES: usize = 256 << 10;

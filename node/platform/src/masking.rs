@@ -253,6 +253,10 @@ impl Mask {
             let texts = texts
                 .chain(&mut task.name)
                 .chain(task.data.values_mut())
+                .chain(task.lead.iter_mut().flat_map(|lead| {
+                    let own = [&mut lead.name, &mut lead.external_id];
+                    lead.columns.values_mut().chain(&mut lead.emails).chain(own)
+                }))
                 .chain(task.response.answers.values_mut());
             for text in texts.filter(|text| !text.is_empty()) {
                 HIDDEN.clone_into(text);

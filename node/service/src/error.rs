@@ -8,6 +8,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde::de::DeserializeOwned;
 use strowger_analytics::CopyError;
+use strowger_core::outbound::list::ListError;
 use strowger_core::state::command::Rejection;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::nearest;
@@ -89,6 +90,19 @@ impl ApiError {
             Rejection::DialHeld(_) => {
                 let next = "try again shortly; the task stays on the call list";
                 Self::new(code::REFUSED, refusal.to_string(), next)
+            }
+            Rejection::List(error) => {
+                let next = match error {
+                    ListError::Expired(_) => {
+                        "extend it with `strowger list set --expires`, or use another list"
+                    }
+                    ListError::Busy(_) => "wait until `strowger list show` has no operation",
+                    ListError::TooManyLists => "delete a list, or import into an existing one",
+                    ListError::TooManyColumns => {
+                        "ignore columns with --map COLUMN=-, or use another list"
+                    }
+                };
+                Self::new(code::REFUSED, error.to_string(), next)
             }
             Rejection::CallersWait(_) => {
                 let next =

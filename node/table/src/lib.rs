@@ -10,6 +10,7 @@ pub mod date;
 mod delimited;
 mod encoding;
 mod header;
+pub mod lead_status;
 pub mod limits;
 mod notation;
 pub mod number;

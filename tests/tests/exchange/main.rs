@@ -65,6 +65,7 @@ mod imports;
 mod in_kernel;
 mod lamps;
 mod late_offer;
+mod lead_lists;
 mod leap;
 mod login;
 mod low_disk;

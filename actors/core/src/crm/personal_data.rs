@@ -469,9 +469,13 @@ impl<'a> SubjectScanner<'a> {
         if TASK.is_owned_by(self, at, &row) {
             return ErasureAction::Goes;
         }
-        let attempts = row.attempts.len();
+        let size = |row: &Task| row.attempts.len() + row.known_numbers().len();
+        let before = size(&row);
         row.attempts.retain(|one| !self.has_number(one.number));
-        let is_changed = row.attempts.len() != attempts;
+        for numbers in [&mut row.lead.alternates, &mut row.lead.other_numbers] {
+            numbers.retain(|number| !self.has_number(*number));
+        }
+        let is_changed = size(&row) != before;
         self.redact_texts(value, is_changed.then(|| encode_row(&row)))
     }
 

@@ -72,6 +72,7 @@ mod jobs;
 mod join;
 mod lamps;
 mod layers;
+mod lead_lists;
 mod leads;
 mod level;
 mod limits;

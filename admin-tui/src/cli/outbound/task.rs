@@ -6,12 +6,15 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
-use strowger_api::{Action, Campaign, CreateTaskRequest, OptOutRequest, Task, TaskConversion, ops};
+use strowger_api::{
+    Action, Campaign, CreateTaskRequest, LeadRequest, OptOutRequest, Task, TaskConversion, ops,
+};
 
-use super::{dnc_import, task_import};
+use super::dnc_import;
+use super::lead_import::{self, ImportArgs};
 use crate::cli::Session;
 use crate::cli::listing::{PagedList, print_paged, warn_truncated};
-use crate::cli::table::{NotationArgs, TableArgs};
+use crate::cli::table::TableArgs;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::sheet::{Column, Kind as Form, Layout, Sheet};
@@ -39,7 +42,7 @@ pub enum TaskVerb {
         id: String,
     },
     /// Add a task to a campaign's call list
-    Add(AddArgs),
+    Add(Box<AddArgs>),
     /// Report a conversion that happened outside the call
     Convert {
         /// Task ID
@@ -57,19 +60,8 @@ pub enum TaskVerb {
         #[arg(long, value_name = "TEXT")]
         why: Option<String>,
     },
-    /// Import a call list: plain phone numbers, or the columns `number` or `customer` and optionally `due`, `agent`
-    /// and `why`, and an agentless campaign's variables. Rejected rows are skipped and cause exit code 1
-    Import {
-        /// Campaign name
-        campaign: String,
-        #[command(flatten)]
-        table: TableArgs,
-        #[command(flatten)]
-        notation: NotationArgs,
-        /// Also add people whom the campaign has already reached
-        #[arg(long)]
-        recycle: bool,
-    },
+    /// Import a call list into the lead list `default`. Rejected and do-not-call rows are skipped and cause exit code 1
+    Import(ImportArgs),
     /// Export call attempts with number, agent, time and consent to .xlsx or .csv. With --number or --customer,
     /// also lists recordings, as evidence for a complaint
     Export {
@@ -124,6 +116,24 @@ pub struct AddArgs {
     /// Variable of an agentless campaign, such as `appointment` or `email`; repeatable
     #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
     pub set: Vec<(String, String)>,
+    /// Dial it next
+    #[arg(long)]
+    pub priority: bool,
+    /// Lead list to add it to; `default` if it has priority or lead data
+    #[arg(long, value_name = "LIST")]
+    pub list: Option<String>,
+    /// The client's own ID of the lead
+    #[arg(long, value_name = "ID")]
+    pub external_id: Option<String>,
+    /// Alternate number; repeatable
+    #[arg(long, value_name = "NUMBER")]
+    pub alternate: Vec<String>,
+    /// Column of the lead, such as name=Ann; repeatable
+    #[arg(long, value_name = "HEADING=VALUE", value_parser = variable)]
+    pub column: Vec<(String, String)>,
+    /// Add it to a list even if the person's lead is finished
+    #[arg(long)]
+    pub recycle: bool,
 }
 
 fn variable(text: &str) -> Result<(String, String), &'static str> {
@@ -204,20 +214,10 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
             agent,
             campaign,
         }),
-        TaskVerb::Show { id } => show(session, &id),
-        TaskVerb::Add(asked) => {
-            let wish = CreateTaskRequest {
-                campaign: asked.campaign,
-                customer: asked.customer,
-                number: asked.number,
-                due: asked.due,
-                agent: asked.agent,
-                why: asked.why,
-                data: asked.set.into_iter().collect(),
-            };
-            let task = session.client.send(ops::task_add().json(), &wish)?;
-            session.one(&shape::TASK, &task)
+        TaskVerb::Show { id } => {
+            print_task(session, session.client.call(ops::task_show(&id).json())?)
         }
+        TaskVerb::Add(args) => add(session, *args),
         TaskVerb::Convert { id, undo } => {
             session
                 .client
@@ -230,29 +230,55 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
                 .call(ops::task_drop(&id).params(&[("why", why)]))?;
             session.print("done\n")
         }
-        TaskVerb::Import {
-            campaign,
-            table,
-            notation,
-            recycle,
-        } => task_import::run(session, &campaign, &table, &notation, recycle),
+        TaskVerb::Import(args) => lead_import::run(session, &args, None),
         TaskVerb::Export { file, wanted } => export(session, &file, &wanted),
     }
 }
 
-/// In a table, each part of the response that is set gets its own line.
-fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
-    let mut task = session.client.call(ops::task_show(id).json())?;
+fn add(session: &Session, args: AddArgs) -> Result<Exit, Failure> {
+    let lead = LeadRequest {
+        external_id: args.external_id,
+        alternates: args.alternate,
+        columns: args.column.into_iter().collect(),
+        ..LeadRequest::default()
+    };
+    let request = CreateTaskRequest {
+        campaign: args.campaign,
+        customer: args.customer,
+        number: args.number,
+        due: args.due,
+        agent: args.agent,
+        why: args.why,
+        data: args.set.into_iter().collect(),
+        priority: args.priority,
+        list: args.list,
+        lead: (lead != LeadRequest::default()).then_some(lead),
+        recycle: args.recycle,
+    };
+    if request.priority || request.list.is_some() || request.lead.is_some() {
+        // A node without lead lists would ignore these fields.
+        session
+            .client
+            .call(ops::list_list().params(&[("campaign", Some(request.campaign.clone()))]))?;
+    }
+    print_task(
+        session,
+        session.client.send(ops::task_add().json(), &request)?,
+    )
+}
+
+/// In a table, each part of the response and the lead that is set gets its own line.
+fn print_task(session: &Session, mut task: Value) -> Result<Exit, Failure> {
     if let Some(fields) = task
         .as_object_mut()
         .filter(|_| session.output == Output::Table)
-        && let Some(Value::Object(response)) = fields.remove("response")
     {
-        fields.extend(
-            response
-                .into_iter()
-                .filter(|(_, value)| !matches!(value, Value::Null | Value::Bool(false))),
-        );
+        let unset = [Value::Null, json!(false), json!(""), json!([])];
+        for part in ["response", "lead"] {
+            if let Some(Value::Object(part)) = fields.remove(part) {
+                fields.extend(part.into_iter().filter(|(_, value)| !unset.contains(value)));
+            }
+        }
         fields.retain(|_, value| value.as_object().is_none_or(|entries| !entries.is_empty()));
     }
     session.one(&shape::TASK, &task)

@@ -37,7 +37,7 @@ operations! {
         "customer import" [All, No, No], Import, errors [400, 409, 503];
     /// Validates rows without storing them, and returns the invalid ones.
     import_check(): POST "/v1/imports/check" body(ImportCheck) -> [CustomerReject],
-        "import check" [OrClient, No, No], Import, errors [400];
+        "import check" [Queues, No, No], Import, errors [400];
     /// Lists running and finished imports.
     import_batch_list(): GET "/v1/imports" -> [CustomerImport],
         "imports of customers" [All, No, No], Standard;

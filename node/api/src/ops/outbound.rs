@@ -24,9 +24,30 @@ operations! {
     /// Resumes a paused campaign.
     campaign_resume(name): POST "/v1/campaigns/{name}/resume" -> Campaign,
         "campaign resume" [Queues, No, No], Standard, errors [404];
-    /// Imports rows into a campaign's call list.
+    /// Imports rows into a campaign's list `default`. Do-not-call rows count as rejected.
     task_import(name): POST "/v1/campaigns/{name}/import" body(TaskUpload) -> TasksImported,
-        "task import" [All, No, No], Import, errors [400, 404, 503];
+        "task import" [Queues, No, No], Import, errors [400, 404, 409, 503];
+    /// Lists lead lists, by campaign and then oldest first.
+    list_list(): GET "/v1/lists" query(LeadListQuery) -> [LeadList],
+        "list list" [Queues, Queues, No], Standard, errors [404, 409];
+    /// Returns a lead list with its counters.
+    list_show(name, list): GET "/v1/campaigns/{name}/lists/{list}" -> LeadList,
+        "list show" [Queues, Queues, No], Standard, errors [404];
+    /// Pauses, resumes, prioritises or expires a lead list. Calls in progress continue.
+    list_set(name, list): PATCH "/v1/campaigns/{name}/lists/{list}" body(LeadListEdit) -> LeadList,
+        "list set" [Queues, No, No], Standard + Essential, errors [400, 404, 409];
+    /// Deletes a lead list in the background. Attempted and finished leads remain as tasks without columns.
+    list_delete(name, list): DELETE "/v1/campaigns/{name}/lists/{list}" -> LeadList,
+        "list delete" [Queues, No, No], Standard + Essential, errors [404];
+    /// Reopens the selected leads of a list. It is complete once the list's `operation` is `null`.
+    list_recycle(name, list): POST "/v1/campaigns/{name}/lists/{list}/recycle" body(RecycleRequest) -> LeadList,
+        "list recycle" [Queues, No, No], Standard, errors [400, 404, 409];
+    /// Imports rows into a lead list, which is created if necessary.
+    list_import(name, list): POST "/v1/campaigns/{name}/lists/{list}/leads" body(TaskUpload) -> TasksImported,
+        "list import" [Queues, No, No], Import, errors [400, 404, 409, 503];
+    /// Returns the leads of a list, in file order.
+    list_export(name, list): GET "/v1/campaigns/{name}/lists/{list}/leads" query(LeadPageQuery) -> TaskPage,
+        "list export" [Queues, No, No], Standard, errors [400, 404];
     /// Lists campaign tasks, newest first.
     task_list(): GET "/v1/tasks" query(TaskQuery) -> TaskPage,
         "task list" [Queues, No, No], Standard, errors [400, 404];
@@ -35,7 +56,7 @@ operations! {
         "task show" [Queues, No, No], Standard, errors [404];
     /// Creates a task, unless the customer already has an open one in the campaign.
     task_add(): POST "/v1/tasks" body(CreateTaskRequest) -> Task,
-        "task add" [All, No, No], Standard, errors [400, 404, 409];
+        "task add" [Queues, No, No], Standard, errors [400, 404, 409];
     /// Reschedules an open task. If it is a case's follow-up call, the case is updated too.
     task_edit(id): PATCH "/v1/tasks/{id}" body(TaskEdit) -> _,
         "task edit" [Queues, No, No], Standard, errors [400, 404, 409];
@@ -70,6 +91,22 @@ pub struct CampaignTestQuery {
 pub struct ComplianceQuery {
     /// One row per day instead of per 30-day period.
     pub daily: Option<bool>,
+}
+
+/// Lead list filters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct LeadListQuery {
+    /// Filter by campaign.
+    pub campaign: Option<String>,
+}
+
+/// Pagination of a list's leads.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct LeadPageQuery {
+    /// Cursor: `next` from the previous page.
+    pub after: Option<String>,
+    /// Page size, at most 1,000.
+    pub limit: Option<usize>,
 }
 
 /// Task filters.

@@ -4,13 +4,17 @@ use strowger_api as api;
 use strowger_core::ids::{CampaignName, TaskId};
 use strowger_core::outbound::campaign::CampaignRow;
 use strowger_core::outbound::compliance::read_compliance;
+use strowger_core::outbound::list::LeadList;
 use strowger_core::outbound::task::{Task, keys, tasks_by_index};
+use strowger_core::ports::Table;
+use strowger_core::site::Site;
 
 use super::Reader;
 use crate::crm::customers::read_blocking;
 use crate::error::ApiError;
 use crate::limits;
 use crate::outbound::dnc_repair;
+use crate::outbound::lead_rows::LeadParser;
 use crate::view::outbound::{dialer, tasks};
 
 impl Reader {
@@ -48,7 +52,64 @@ impl Reader {
     pub fn task(&self, row: &Task) -> api::Task {
         let mut task = tasks::named_task(self.rows(), &row.tenant, row);
         task.name.take_if(|_| self.scope.is_client_scope());
+        if let Some(lead) = &mut task.lead {
+            lead.list = self.state().list_of(row).map(|list| list.name.clone());
+            if task.name.is_none() && !lead.name.is_empty() {
+                task.name = Some(lead.name.clone());
+            }
+        }
         self.mask.redact_task(task)
+    }
+
+    /// A parser for the rows of an upload. Use it within [`Self::blocking`].
+    pub fn lead_parser<'a>(&'a self, site: &'a Site, campaign: &'a CampaignName) -> LeadParser<'a> {
+        LeadParser {
+            reader: self,
+            rows: self.rows(),
+            site,
+            campaign,
+        }
+    }
+
+    /// A campaign's newest visible list with this name.
+    pub fn lead_list(&self, campaign: &CampaignName, name: &str) -> Option<LeadList> {
+        let site = self.site().ok()?;
+        let state = self.state();
+        let lists = state.lists_of(&site.tenant, campaign);
+        lists
+            .filter(|list| list.name == name && self.scope.sees_list(&site, list))
+            .last()
+            .cloned()
+    }
+
+    /// True if an import would extend a list from before the campaign came into scope.
+    pub fn is_list_name_taken(&self, site: &Site, campaign: &CampaignName, name: &str) -> bool {
+        let state = self.state();
+        state
+            .list_named(&site.tenant, campaign, name)
+            .is_some_and(|list| !self.scope.sees_list(site, list))
+    }
+
+    /// Renders the leads of a list after a line and id, and returns the position of a full page's last. Blocks.
+    pub fn leads(
+        &self,
+        list: &LeadList,
+        after: Option<(u64, TaskId)>,
+        limit: usize,
+    ) -> (Vec<api::Task>, Option<(u64, TaskId)>) {
+        let prefix = keys::by_list(&list.tenant, list.id);
+        let after = after.map(|position| keys::list_member(&list.tenant, list.id, position));
+        let index = self
+            .rows()
+            .scan(Table::TaskIndex, &prefix, after.as_deref(), limit);
+        let leads = index
+            .iter()
+            .filter_map(|(key, _)| self.row::<Task>(keys::id_of(key)?));
+        let last = index.last().filter(|_| index.len() == limit);
+        (
+            leads.map(|task| self.task(&task)).collect(),
+            last.and_then(|(key, _)| keys::position_of(key)),
+        )
     }
 
     /// Waits until this node has checked the DNC list.

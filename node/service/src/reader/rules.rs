@@ -18,6 +18,7 @@ use strowger_core::ids::{
 };
 use strowger_core::number::DIGITS_MIN;
 use strowger_core::outbound::campaign::CampaignRow;
+use strowger_core::outbound::list::LeadList;
 use strowger_core::outbound::task::{OptOut, Task, read_task};
 use strowger_core::ports::Table;
 use strowger_core::quality::ReviewRow;
@@ -117,6 +118,7 @@ resident! {
         state.site(&row.tenant).is_some_and(|site| to.scope.sees_campaign(site, &row.name));
     CanaryRow: |_row, to, _| to.scope.is_unrestricted();
     ConversationRow: |row, to, _| to.scope.sees_conversation(row);
+    LeadList: |row, to, state| state.site(&row.tenant).is_some_and(|site| to.scope.sees_list(site, row));
     OutageRow: |row, to, _| to.scope.sees_outage(row);
     TargetRow: |row, to, state| to.scope.sees_target_check(state, row);
     TokenRow: |row, to, _| to.role == Role::Admin

@@ -408,6 +408,9 @@ impl State {
                     if table == Table::Customer {
                         self.rename(rows, &value, &erased);
                     }
+                    if table == Table::Task {
+                        self.reindex_lead(rows, &value, &erased);
+                    }
                     let record = (table == Table::Cdr).then(|| decode_row::<CdrRow>(&erased));
                     self.writer(rows).put_bytes(table, key, erased);
                     let record = record.flatten().filter(|record| record.is_erased);
@@ -467,6 +470,25 @@ impl State {
         for (table, key) in new.iter().filter(|row| !old.contains(row)) {
             writer.put_bytes(*table, key, Vec::new());
         }
+    }
+
+    /// Another person's lead has lost an alternate number, with the attempts to it.
+    fn reindex_lead(&mut self, rows: &mut dyn Rows, before: &[u8], after: &[u8]) {
+        let Some((before, after)) = decode_row::<Task>(before).zip(decode_row::<Task>(after))
+        else {
+            return;
+        };
+        let kept = after.known_numbers();
+        for number in before
+            .known_numbers()
+            .into_iter()
+            .filter(|number| !kept.contains(number))
+        {
+            let key =
+                task_keys::newest_first(task_keys::by_number(&before.tenant, number), before.id);
+            self.writer(rows).delete(Table::TaskIndex, &key);
+        }
+        self.recount_lead(rows, Some(&before), Some(&after));
     }
 
     /// True for the recording of a call with somebody who was erased.

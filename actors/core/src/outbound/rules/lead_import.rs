@@ -9,6 +9,7 @@ use crate::limits;
 use crate::number::E164;
 use crate::operations::event::Value;
 use crate::outbound::lead::{Lead, LeadClosure};
+use crate::outbound::list::DEFAULT_LIST;
 use crate::outbound::recipient::{EMAIL, address_key};
 use crate::outbound::rules::call_list::{PlannedTask, campaign_of, number_of};
 use crate::outbound::rules::lists::withdrawn;
@@ -84,11 +85,15 @@ impl State {
             .values
             .get(EMAIL)
             .and_then(|text| address_key(text));
-        let planned = if action == LeadAction::Dial {
-            let mut recipients = wish.number.into_iter().chain(address);
-            if recipients.any(|key| is_do_not_call(rows, site, &batch.campaign, key)) {
-                return Ok(RowResult::DoNotCall);
-            }
+        let further = new.lead.alternates.iter().chain(&new.lead.other_numbers);
+        let mut recipients = wish
+            .number
+            .into_iter()
+            .chain(address)
+            .chain(further.copied());
+        let is_open = action == LeadAction::Dial
+            && !recipients.any(|key| is_do_not_call(rows, site, &batch.campaign, key));
+        let planned = if is_open {
             self.plan_task(rows, tenant, wish)?
         } else {
             PlannedTask {
@@ -105,41 +110,34 @@ impl State {
             .related_tasks(rows)
             .into_iter()
             .partition(|other| task.is_same_lead(other));
-        // A shared alternate number is dialled for the first lead only.
-        let taken: Vec<E164> = others
-            .iter()
-            .filter(|other| other.data.has_same_purpose(&task.data))
-            .flat_map(Task::known_numbers)
-            .collect();
-        task.lead
-            .alternates
-            .retain(|number| !taken.contains(number));
-        task.lead
-            .other_numbers
-            .retain(|number| !taken.contains(number));
-        if action == LeadAction::Dial {
-            return Ok(self.add_open_lead(rows, site, task, same, batch.recycle));
-        }
-        if action == LeadAction::Finish {
-            self.add_finished_lead(rows, task, &same);
-            return Ok(RowResult::Finished);
-        }
-        let own = same
-            .iter()
-            .filter(|other| task.lead.has_same_id(&other.lead));
-        for number in own.flat_map(Task::numbers).chain(marked).chain(address) {
-            self.add_to_dnc(
-                rows,
-                (tenant, batch.dnc_list.as_ref()),
-                number,
-                (MARKED.to_owned(), None),
-            );
+        drop_shared_numbers(&mut task, &others);
+        match action {
+            LeadAction::Dial if is_open => {
+                return Ok(self.add_open_lead(rows, site, task, same, batch.recycle));
+            }
+            LeadAction::Dial => {}
+            LeadAction::Finish => {
+                self.add_finished_lead(rows, task, &same);
+                return Ok(RowResult::Finished);
+            }
+            LeadAction::DoNotCall | LeadAction::Suppress => {
+                let own = same
+                    .iter()
+                    .filter(|other| task.lead.has_same_id(&other.lead));
+                let list = (tenant, batch.dnc_list.as_ref());
+                for number in own.flat_map(Task::numbers).chain(marked).chain(address) {
+                    self.add_to_dnc(rows, list, number, (MARKED.to_owned(), None));
+                }
+            }
         }
         for other in &same {
             self.block_lead(rows, other.id, &task);
         }
-        if same.is_empty() && action == LeadAction::DoNotCall {
-            (task.state, task.note) = (TaskState::Never, MARKED.to_owned());
+        // A named list keeps the rows that the DNC list blocks, so that its export accounts for them.
+        let is_kept = action == LeadAction::DoNotCall
+            || action == LeadAction::Dial && batch.list != DEFAULT_LIST;
+        if same.is_empty() && is_kept {
+            task.state = TaskState::Never;
             self.insert_task(rows, task);
         }
         Ok(RowResult::DoNotCall)
@@ -277,17 +275,29 @@ impl State {
     }
 
     /// Closes a lead as do-not-call, even if it is finished or lacks the blocked number.
-    fn block_lead(&mut self, rows: &mut dyn Rows, id: TaskId, row: &Task) {
+    fn block_lead(&mut self, rows: &mut dyn Rows, tenant: &TenantId, id: TaskId) {
         let Some(before) =
             read_task(rows, &row.tenant, id).filter(|task| task.state != TaskState::Never)
         else {
             return;
         };
-        let mut task = before.clone();
-        task.state = TaskState::Never;
-        remember_numbers(&mut task, row.known_numbers());
+        let task = Task {
+            state: TaskState::Never,
+            ..before.clone()
+        };
         self.task_event("task.never", &task, before.call());
         self.write_task(rows, Some(&before), task);
+    }
+}
+
+/// An alternate number that several leads share is dialled for the first only.
+fn drop_shared_numbers(task: &mut Task, others: &[Task]) {
+    let others = others
+        .iter()
+        .filter(|other| other.data.has_same_purpose(&task.data));
+    let taken: Vec<E164> = others.flat_map(Task::known_numbers).collect();
+    for numbers in [&mut task.lead.alternates, &mut task.lead.other_numbers] {
+        numbers.retain(|number| !taken.contains(number));
     }
 }
 

@@ -194,9 +194,10 @@ impl State {
 
     /// False if the person is on the DNC list, has an open or newer lead, or has had all calls that a task may have.
     fn recycle_lead(&mut self, rows: &mut dyn Rows, before: &Task) -> bool {
-        let is_blocked = self
-            .site(&before.tenant)
-            .is_none_or(|site| is_do_not_call(rows, site, &before.campaign, before.number));
+        let is_blocked = self.site(&before.tenant).is_none_or(|site| {
+            let mut numbers = before.known_numbers().into_iter();
+            numbers.any(|number| is_do_not_call(rows, site, &before.campaign, number))
+        });
         let supersedes = |other: &Task| {
             before.is_same_lead(other) && (other.id > before.id || other.state.is_open())
         };

@@ -3,13 +3,8 @@
 use axum::Json;
 use strowger_api as api;
 use strowger_api::CustomerReject;
-use strowger_core::conversation::Medium;
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::ids::CampaignName;
-use strowger_core::ports::RowsRead;
-use strowger_core::site::Site;
 use strowger_dialplan::phone;
-use strowger_service::crm::customers::{invalid_body, read_blocking};
+use strowger_service::crm::customers::invalid_body;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::{Reader, Unscoped};
 
@@ -26,12 +21,9 @@ pub async fn check(
             "the batch has more than {IMPORT_UPLOAD_ROWS} rows"
         )));
     }
-    let is_dnc = rows.customers.is_none()
-        && rows.records.is_none()
-        && rows.cases.is_empty()
-        && rows.tasks.is_empty();
-    if reader.scope.is_client_scope() && !is_dnc {
-        return Err(reader.forbid("may import only do-not-call numbers"));
+    let is_outbound = rows.customers.is_none() && rows.records.is_none() && rows.cases.is_empty();
+    if !reader.scope.is_unrestricted() && !is_outbound {
+        return Err(reader.forbid("may import only leads and do-not-call numbers"));
     }
     let site = reader.site()?;
     let mut rejects = Vec::new();
@@ -60,40 +52,14 @@ pub async fn check(
     }
     if !rows.tasks.is_empty() {
         let campaign = campaigns::visible_campaign(&site, &rows.target)?;
-        let all = Unscoped::from_reader(&reader)?;
-        let checked = read_blocking(&all, move |stored| {
+        let checked = reader.blocking(move |reader| {
+            let parser = reader.lead_parser(&site, &campaign);
             let tasks = rows.tasks.into_iter();
             tasks
-                .filter_map(|task| {
-                    reject(task.line, check_task(stored, &site, &campaign, task).err())
-                })
+                .filter_map(|task| reject(task.line, parser.lead(task, &[]).err()))
                 .collect::<Vec<_>>()
         });
         rejects.extend(checked.await?);
     }
     Ok(Json(rejects))
-}
-
-fn check_task(
-    rows: &dyn RowsRead,
-    site: &Site,
-    campaign: &CampaignName,
-    line: api::TaskLine,
-) -> Result<(), String> {
-    let task = campaigns::parse_task(rows, site, campaign, line)?;
-    if let Some(agent) = task.agent.filter(|agent| !site.agents.contains_key(agent)) {
-        return Err(format!("no such agent {agent}"));
-    }
-    let customer = task
-        .customer
-        .map(|id| read_customer(rows, &site.tenant, &id).ok_or(format!("no such customer {id}")));
-    let primary = customer
-        .transpose()?
-        .and_then(|customer| customer.profile.numbers.first().copied());
-    let medium = site
-        .campaign(campaign)
-        .and_then(|spec| spec.content.medium());
-    (task.number.or(primary).is_some() || medium == Some(Medium::Email))
-        .then_some(())
-        .ok_or_else(|| "no phone number".to_owned())
 }

@@ -1,28 +1,16 @@
-//! Campaigns: their figures, a trial of their rules, pauses, and lists of people who are to be called.
+//! Campaigns: their figures, a trial of their rules, and pauses.
 
 use axum::Json;
 use axum::extract::{Path, Query};
-use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_api::ops::CampaignTestQuery;
-use strowger_core::call::data::Variables;
-use strowger_core::conversation::read::customers_at;
-use strowger_core::crm::customer::Customer;
-use strowger_core::crm::rules::customers::{customers_by_number, read_customer};
-use strowger_core::ids::{AgentId, CampaignName, CustomerId};
-use strowger_core::limits::TASKS_PER_COMMAND;
+use strowger_core::ids::{CampaignName, CustomerId};
 use strowger_core::outbound::campaign::CampaignRow;
-use strowger_core::outbound::recipient::{APPOINTMENT, EMAIL, TaskData};
-use strowger_core::outbound::task::NewTask;
-use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
-use strowger_core::state::command::{CrmChange, Reply, TaskBatch, TaskChange, TaskReply};
-use strowger_core::time::TimeMs;
-use strowger_dialplan::phone;
+use strowger_core::state::command::{CrmChange, TaskChange};
 use strowger_platform::masking::HIDDEN;
-use strowger_service::commit::unexpected_reply;
-use strowger_service::crm::customers::{non_blank, propose, read_blocking};
-use strowger_service::error::{ApiError, Body};
+use strowger_service::crm::customers::{non_blank, read_blocking};
+use strowger_service::error::ApiError;
 use strowger_service::outbound::campaign_rule::{CampaignScan, CandidateBatch, ScanLimits};
 use strowger_service::reader::{Reader, Unscoped};
 use strowger_service::security::principal::{Principal, scope};
@@ -87,7 +75,7 @@ pub async fn test_rule(
     });
     let portion = looking.await?.ok_or_else(|| {
         let next =
-            "add `when` to it in the site file, or import a call list with `strowger task import`";
+            "add `when` to it in the site file, or import a call list with `strowger list import`";
         ApiError::bad_request("the campaign has no selection rule", next)
     })?;
     Ok(Json(tried(&portion, mask.hides_names())))
@@ -149,164 +137,6 @@ async fn turn(reader: &Reader, name: &str, on: bool) -> Result<Json<api::Campaig
         .wait_applied(&key, |row| row.is_some_and(is_paused) == on)
         .await;
     shown(reader, name).await
-}
-
-pub async fn import(
-    Unscoped(context): Unscoped,
-    Path(name): Path<String>,
-    Body(upload): Body<api::TaskUpload>,
-) -> Result<Json<api::TasksImported>, ApiError> {
-    let site = context.site()?;
-    let campaign = visible_campaign(&site, &name)?;
-    if upload.rows.len() > limits::PAGE_MAX {
-        let next = "send at most 1,000 rows per request";
-        return Err(ApiError::bad_request("too many rows", next));
-    }
-    let skip_reached = !upload.recycle && context.has_level(3);
-    let own = campaign.clone();
-    let read = read_blocking(&context, move |rows| {
-        let lines = upload.rows.into_iter();
-        let read = lines.map(|line| (line.line, parse_task(rows, &site, &own, line)));
-        read.collect::<Vec<_>>()
-    });
-    let mut taken = api::TasksImported::default();
-    let mut wishes = Vec::new();
-    for (line, wish) in read.await? {
-        match wish {
-            Ok(wish) => wishes.push((line, wish)),
-            Err(reason) => taken.rejects.push(api::CustomerReject { line, reason }),
-        }
-    }
-    for part in wishes.chunks(TASKS_PER_COMMAND) {
-        let batch = TaskBatch {
-            campaign: campaign.clone(),
-            tasks: part.iter().map(|(_, wish)| wish.clone()).collect(),
-            round: None,
-            skip_reached,
-        };
-        let change = CrmChange::Task(TaskChange::List(batch));
-        let reply = propose(&context, None, change).await?;
-        let Reply::Task(TaskReply::Listed {
-            made,
-            known,
-            refused,
-            reached,
-        }) = reply
-        else {
-            return Err(unexpected_reply(&reply));
-        };
-        (taken.made, taken.known) = (taken.made + made, taken.known + known);
-        taken.reached += reached;
-        let rejects = refused.into_iter().filter_map(|(place, reason)| {
-            let (line, _) = part.get(usize::try_from(place).ok()?)?;
-            Some(api::CustomerReject {
-                line: *line,
-                reason: strowger_api::reword(&reason),
-            })
-        });
-        taken.rejects.extend(rejects);
-    }
-    taken.rejects.sort_by_key(|reject| reject.line);
-    Ok(Json(taken))
-}
-
-/// The wish for a task in a row of a file, or of a request.
-///
-/// # Errors
-/// The fault, in words.
-pub(crate) fn parse_task(
-    rows: &dyn RowsRead,
-    site: &Site,
-    campaign: &CampaignName,
-    line: api::TaskLine,
-) -> Result<NewTask, String> {
-    let told = |text: &str| text.chars().take(40).collect::<String>();
-    let number = non_blank(line.number).map(|text| phone::parse(&site.numbering, &text));
-    let number = number.transpose()?;
-    let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
-    let due = non_blank(line.due).map(|text| {
-        let due: Option<TimeMs> = strowger_statistics::parse_time(&text, &zone);
-        due.ok_or_else(|| format!("invalid time \"{}\"", told(&text)))
-    });
-    let customer = non_blank(line.customer).map(CustomerId::from);
-    let id = non_blank(line.id).map(CustomerId::from).filter(|id| {
-        let owner = read_customer(rows, &site.tenant, id);
-        owner
-            .zip(number)
-            .is_some_and(|(owner, number)| owner.profile.numbers.contains(&number))
-    });
-    let data = task_data(line.data, &zone)?;
-    let known = || {
-        let found = match number {
-            Some(number) => customers_by_number(rows, &site.tenant, number),
-            None => customers_at(rows, &site.tenant, data.values.get(EMAIL)?),
-        };
-        only_customer(site, campaign, found)
-    };
-    let task = NewTask {
-        campaign: campaign.clone(),
-        customer: customer.or(id).or_else(known),
-        number,
-        due: due.transpose()?,
-        case: None,
-        agent: non_blank(line.agent).map(AgentId::from),
-        why: non_blank(line.why).unwrap_or_default(),
-        data,
-    };
-    if let Some(spec) = site.campaign(campaign) {
-        spec.content.check_recipient(
-            rows,
-            &site.tenant,
-            &task,
-            strowger_platform::alarms::wall(),
-            strowger_core::ports::FEATURE_LEVEL,
-        )?;
-    }
-    Ok(task)
-}
-
-/// Drops empty values, and normalises the e-mail address and the appointment.
-fn task_data(values: Variables, zone: &TimeZone) -> Result<TaskData, String> {
-    let values = values
-        .into_iter()
-        .filter_map(|(name, value)| Some((name, non_blank(Some(value))?)));
-    let mut data = TaskData {
-        appointment: None,
-        values: values.collect(),
-    };
-    if let Some(address) = data.values.get_mut(EMAIL) {
-        *address = address.trim().to_lowercase();
-    }
-    if let Some(text) = data.values.get_mut(APPOINTMENT) {
-        data.appointment =
-            strowger_statistics::parse_time(text, zone).filter(|_| text.contains(':'));
-        let local = text
-            .parse::<jiff::civil::DateTime>()
-            .or_else(|_| text.parse().map(|utc| zone.to_datetime(utc)));
-        let local = local.ok().filter(|_| data.appointment.is_some());
-        let local = local.ok_or_else(|| {
-            format!(
-                "invalid appointment \"{text:.40}\": use a date and time such as 2027-03-01 09:30"
-            )
-        })?;
-        *text = local.strftime("%Y-%m-%d %H:%M").to_string();
-    }
-    Ok(data)
-}
-
-/// The customer among these, if there is only one for the client company of the campaign.
-fn only_customer(
-    site: &Site,
-    campaign: &CampaignName,
-    mut found: Vec<Customer>,
-) -> Option<CustomerId> {
-    let spec = site.campaign(campaign);
-    let client = spec.and_then(|spec| site.client_of_campaign(spec));
-    found.retain(|one| one.is_visible_to(client));
-    let [only] = found.as_slice() else {
-        return None;
-    };
-    Some(only.profile.id.clone())
 }
 
 #[cfg(test)]

@@ -2,6 +2,8 @@
 
 pub mod campaigns;
 pub mod compliance;
+pub mod lead_import;
+pub mod lists;
 pub mod tasks;
 
 routes! {
@@ -11,10 +13,17 @@ routes! {
     campaign_compliance => compliance::compliance_report,
     campaign_pause => campaigns::pause,
     campaign_resume => campaigns::resume,
-    task_import => campaigns::import,
+    task_import => lead_import::into_default,
+    list_import => lead_import::into_list,
+    list_list => lists::list,
+    list_show => lists::show,
+    list_set => lists::set,
+    list_delete => lists::delete,
+    list_recycle => lists::recycle,
+    list_export => lists::leads,
     task_list => tasks::list,
     task_show => tasks::show,
-    task_add => tasks::create,
+    task_add => lead_import::create,
     task_edit => tasks::edit,
     task_convert => tasks::convert,
     task_drop => tasks::remove,

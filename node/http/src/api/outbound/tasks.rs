@@ -10,21 +10,18 @@ use strowger_core::crm::case::{CaseChange, CaseEdit};
 use strowger_core::ids::{AgentId, CallId, CampaignName, ClientName, TaskId, TenantId};
 use strowger_core::number::E164;
 use strowger_core::outbound::recipient::address_key;
-use strowger_core::outbound::task::{NewTask, OptOut, Task, TaskState, keys, read_task};
+use strowger_core::outbound::task::{NewTask, OptOut, Task, TaskState, keys};
 use strowger_core::state::command::{Command, CrmChange, NewOptOut, Reply, TaskChange, TaskReply};
 use strowger_core::time::TimeMs;
 use strowger_dialplan::{numbering, phone};
 use strowger_platform::fault::code;
-use strowger_service::commit::{unexpected_reply, wait_stored};
-use strowger_service::crm::customers::{
-    invalid_body, non_blank, page_limit, parse_number, propose, read_blocking, tenant_and_site,
-};
+use strowger_service::crm::customers::{invalid_body, non_blank, page_limit, parse_number};
 use strowger_service::error::{ApiError, Body};
 use strowger_service::outbound::{dnc_repair, do_not_call};
 use strowger_service::reader::{Reader, Unscoped, WritableCall};
 use strowger_service::view;
 
-use super::campaigns::{parse_task, visible_campaign};
+use super::campaigns::visible_campaign;
 use crate::api::call::cdrs::parse_time;
 use crate::api::commands::parse_call_id;
 use crate::limits;
@@ -92,35 +89,6 @@ pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Ta
         shown.recording = cdr.and_then(|cdr| Some(cdr.recording?.to_string()));
     }
     Ok(Json(shown))
-}
-
-pub async fn create(
-    Unscoped(context): Unscoped,
-    Body(wish): Body<api::CreateTaskRequest>,
-) -> Result<Json<api::Task>, ApiError> {
-    let (tenant, site) = tenant_and_site(&context)?;
-    let campaign = visible_campaign(&site, &wish.campaign)?;
-    let line = api::TaskLine {
-        id: None,
-        line: 0,
-        customer: wish.customer,
-        number: wish.number,
-        due: wish.due,
-        agent: wish.agent,
-        why: wish.why,
-        data: wish.data,
-    };
-    let read = read_blocking(&context, move |rows| {
-        parse_task(rows, &site, &campaign, line)
-    });
-    let wish = read.await?.map_err(invalid_body)?;
-    let reply = propose(&context, None, CrmChange::Task(TaskChange::Add(wish))).await?;
-    let Reply::Task(TaskReply::Made { task, .. }) = reply else {
-        return Err(unexpected_reply(&reply));
-    };
-    let found = wait_stored(&context, move |rows| read_task(rows, &tenant, task)).await?;
-    let found = found.ok_or_else(|| ApiError::not_found(format!("task {task}")))?;
-    Ok(Json(view::outbound::tasks::task(&found)))
 }
 
 pub async fn edit(

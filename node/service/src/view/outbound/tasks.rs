@@ -8,16 +8,14 @@ use strowger_core::limits::TASKS_OF_ONE;
 use strowger_core::outbound::campaign::ListScan;
 use strowger_core::outbound::dial_result::MACHINE_OUTCOME;
 use strowger_core::outbound::recipient::is_address_key;
-use strowger_core::outbound::task::{
-    Attempt, CallTask, OptOut, Task, TaskState, keys, read_task, tasks_by_index,
-};
+use strowger_core::outbound::task::{Attempt, CallTask, OptOut, Task, TaskState, keys, read_task};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{CampaignSpec, OutcomeRule, Site};
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
 
+use super::lead_lists::{self, HeldTasks};
 use super::stalled_campaign::stall_reason;
-use crate::limits::TASKS_LATER;
 use crate::outbound::campaign_rule::Candidate;
 use crate::view::count;
 use crate::view::desktop::agent_scripts::script;
@@ -97,20 +95,17 @@ pub fn exclude_future_tasks(
     if campaign.due == 0 {
         return;
     }
-    let (list, after) = waiting_after(tenant, &campaign.name, now);
-    let waiting = tasks_by_index(rows, tenant, (&list, Some(after.as_slice())), TASKS_LATER);
+    let held = HeldTasks::read(rows, tenant, &campaign.name, now);
+    let waiting = held
+        .later
+        .iter()
+        .filter_map(|id| read_task(rows, tenant, *id));
+    let paused: u64 = held.lists.iter().map(|list| list.counts.tasks.due).sum();
     // One that an agent has promised is open to all an hour later.
-    let is_later = |task: &&Task| task.state == TaskState::Due && task.due > now;
+    let is_later = |task: &Task| task.state == TaskState::Due && task.due > now;
     // The figures may be older than the rows.
-    campaign.later = count(waiting.iter().filter(is_later).count()).min(campaign.due);
+    campaign.later = (paused + count(waiting.filter(is_later).count())).min(campaign.due);
     campaign.due -= campaign.later;
-}
-
-/// The list of the tasks of a campaign that wait, and the place in it behind those that anybody may take now.
-fn waiting_after(tenant: &TenantId, campaign: &str, now: TimeMs) -> (Vec<u8>, Vec<u8>) {
-    let list = keys::waiting(tenant, &CampaignName::from(campaign));
-    let after = keys::by_time(list.clone(), now, TaskId(u64::MAX));
-    (list, after)
 }
 
 /// When the hours of a campaign open or close next.
@@ -181,6 +176,8 @@ pub fn task(row: &Task) -> api::Task {
         made_by: row.made_by.label(),
         changed_at: row.changed_at.rfc3339(),
         reached: row.is_reached,
+        result: row.lead_result().to_owned(),
+        lead: lead_lists::lead(&row.lead),
         attempts: row.attempts.iter().map(attempt).collect(),
     }
 }
@@ -320,11 +317,14 @@ pub(crate) fn exclude_unavailable_tasks(
     let own = own.filter(|key| keys::time_of(key).is_some_and(|due| due <= now));
     let own: Vec<TaskId> = own.filter_map(|key| keys::id_of(key)).collect();
     for campaign in &mut desk.tasks.campaigns {
-        let (list, after) = waiting_after(tenant, &campaign.name, now);
-        let later = rows.scan(Table::TaskIndex, &list, Some(after.as_slice()), TASKS_LATER);
-        let later = later.iter().filter_map(|(key, _)| keys::id_of(key));
-        let later = later.filter(|id| !own.contains(id)).count();
-        campaign.left = campaign.left.saturating_sub(count(later));
+        let held = HeldTasks::read(rows, tenant, &campaign.name, now);
+        let later = held.later.iter().filter(|id| !own.contains(id)).count();
+        let paused: u64 = held
+            .lists
+            .iter()
+            .map(|list| list.counts.tasks.remaining())
+            .sum();
+        campaign.left = campaign.left.saturating_sub(paused + count(later));
     }
     let mut campaigns = desk.tasks.campaigns.iter();
     if !campaigns.any(|one| one.calling && one.left > 0) {

@@ -1,0 +1,416 @@
+//! `strowger list import` and `strowger task import`. The file is sent in two passes, DNC marks and finished statuses
+//! first, so that a running campaign cannot dial a number that a later row forbids.
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+use strowger_api::{
+    Campaign, CustomerReject, ImportCheck, LeadListEdit, LeadTreatment, OptOutRequest, TaskLine,
+    TaskUpload, TasksImported, ops,
+};
+use strowger_table::lead_status::treatment_of;
+use strowger_table::{Row, cell, fold};
+
+use super::lead_file::{LeadFile, StatusRules};
+use crate::cli::Session;
+use crate::cli::reject_file::Rejects;
+use crate::cli::table::{self, NotationArgs, TableArgs};
+use crate::error::{Exit, Failure};
+use crate::limits;
+use crate::render::{Output, shape};
+use crate::text::sanitise;
+
+/// Distinct unknown statuses that are listed.
+const STATUSES_LISTED: usize = 100;
+
+/// A lead file to import.
+#[derive(Debug, clap::Args)]
+pub struct ImportArgs {
+    /// Campaign name
+    pub campaign: String,
+    /// The file.
+    #[command(flatten)]
+    pub table: TableArgs,
+    /// Its dates.
+    #[command(flatten)]
+    pub notation: NotationArgs,
+    /// Also add people whose lead is finished; never those on the DNC list
+    #[arg(long)]
+    pub recycle: bool,
+    /// Treat a status as dial, finished or dnc; `*` stands for all unknown ones. Repeatable
+    #[arg(long, value_name = "STATUS=TREATMENT", value_delimiter = ',', value_parser = status_rule)]
+    pub status: Vec<(String, LeadTreatment)>,
+}
+
+fn status_rule(text: &str) -> Result<(String, LeadTreatment), &'static str> {
+    let (status, treatment) = match text.rsplit_once('=') {
+        Some((status, "dial")) => (status, LeadTreatment::Dial),
+        Some((status, "finished")) => (status, LeadTreatment::Finished),
+        Some((status, "dnc")) => (status, LeadTreatment::Dnc),
+        _ => return Err("expected STATUS=dial, STATUS=finished or STATUS=dnc"),
+    };
+    if treatment_of(status) == Some(LeadTreatment::Dnc) && treatment != LeadTreatment::Dnc {
+        return Err("a do-not-call status cannot be overridden");
+    }
+    if fold(status).is_empty() && status != "*" {
+        return Err("expected a status or * before the =");
+    }
+    Ok((fold(status), treatment))
+}
+
+struct Import<'a> {
+    session: &'a Session,
+    args: &'a ImportArgs,
+    file: &'a LeadFile,
+    /// `None` for `task import`.
+    list: Option<&'a str>,
+    /// False below feature level 3.
+    has_lists: bool,
+    rules: StatusRules,
+    total: TasksImported,
+    rejects: Rejects,
+    unknown: BTreeMap<String, u64>,
+    warnings: usize,
+    /// Marked rows of other sheets whose numbers are invalid.
+    lost_marks: usize,
+}
+
+/// Imports the file into a list with these settings, or else into the default list.
+pub(super) fn run(
+    session: &Session,
+    args: &ImportArgs,
+    list: Option<(&str, LeadListEdit)>,
+) -> Result<Exit, Failure> {
+    let options = args.table.options(session, &args.notation)?;
+    let Campaign { fields, .. } = session.client.call(ops::campaign_show(&args.campaign))?;
+    let has_lists = match session
+        .client
+        .call(ops::list_list().params(&[("campaign", Some(args.campaign.clone()))]))
+    {
+        Err(Failure::Answered {
+            status: Some(403 | 404 | 409),
+            ..
+        }) if list.is_none() => false,
+        answer => answer.map(|_| true)?,
+    };
+    let (source, unreadable) = (args.table.source()?, |error| args.table.failure(error));
+    let file = LeadFile::open(&source, &options, fields, list.is_some()).map_err(unreadable)?;
+    let other_sheets = file.other_sheets(&source, &options).map_err(unreadable)?;
+    for line in file.table.report() {
+        // Unassigned columns are stored too.
+        if !(has_lists && line.starts_with("ignored columns")) {
+            eprintln!("{}", sanitise(&line));
+        }
+    }
+    let (list, settings) = list.unzip();
+    let mut import = Import {
+        session,
+        args,
+        file: &file,
+        list,
+        has_lists,
+        rules: args.status.iter().cloned().collect(),
+        total: TasksImported::default(),
+        rejects: Rejects::new(&args.table, &file.table),
+        unknown: BTreeMap::new(),
+        warnings: 0,
+        lost_marks: 0,
+    };
+    if !has_lists {
+        eprintln!(
+            "warning: below feature level 3, columns and alternate numbers are not stored, and finished people are not skipped"
+        );
+    }
+    if settings.is_some() {
+        import.send(Vec::new(), settings)?;
+    }
+    for sheet in &other_sheets {
+        import.send_marks_of(sheet)?;
+    }
+    args.table
+        .each_batch(&file.table, |rows| import.send_rows(rows, true))?;
+    args.table
+        .each_batch(&file.table, |rows| import.send_rows(rows, false))?;
+    import.finish()
+}
+
+impl Import<'_> {
+    fn send_marks_of(&mut self, sheet: &LeadFile) -> Result<(), Failure> {
+        let name = sanitise(sheet.table.sheet.as_deref().unwrap_or_default());
+        let (args, is_dnc_sheet, mut count) = (self.args, sheet.is_dnc_sheet(), 0);
+        args.table.each_batch(&sheet.table, |rows| {
+            let lines: Vec<TaskLine> = rows
+                .iter()
+                .filter(|row| {
+                    is_dnc_sheet
+                        || matches!(
+                            sheet.treatment(row, &self.rules),
+                            Ok((LeadTreatment::Dnc, _))
+                        )
+                })
+                .map(|row| sheet.line(row, (LeadTreatment::Suppress, "")))
+                .filter(|line| line.number.is_some())
+                .collect();
+            let invalid = self.check(lines.clone())?;
+            for reject in &invalid {
+                eprintln!(
+                    "sheet \"{name}\", line {}: cannot block the number: {}",
+                    reject.line,
+                    sanitise(&reject.reason)
+                );
+            }
+            count += lines.len().saturating_sub(invalid.len());
+            self.lost_marks += invalid.len();
+            self.send(lines, None).map(drop)
+        })?;
+        if count > 0 {
+            eprintln!("sheet \"{name}\": its do-not-call marks apply (rows: {count})");
+        }
+        Ok(())
+    }
+
+    /// Sends either the rows that forbid a call, or the others.
+    fn send_rows(&mut self, rows: &[Row], is_first_pass: bool) -> Result<(), Failure> {
+        let (mut lines, mut failed) = (Vec::new(), Vec::new());
+        for row in rows {
+            let treatment = self.file.treatment(row, &self.rules);
+            let forbids = treatment.is_ok_and(|(found, _)| found != LeadTreatment::Dial);
+            if forbids != is_first_pass {
+                continue;
+            }
+            let reason = match treatment {
+                Ok(found) if forbids || row.error.is_none() => {
+                    lines.push(self.line(row, found));
+                    None
+                }
+                Err(status) if row.error.is_none() => Some(self.count_unknown(status)),
+                _ => None,
+            };
+            failed.extend(row.error.clone().or(reason).map(|reason| CustomerReject {
+                line: row.line,
+                reason,
+            }));
+        }
+        let done = self.send(lines, None)?;
+        let total = &mut self.total;
+        total.made += done.made;
+        total.known += done.known;
+        total.elsewhere += done.elsewhere;
+        total.reached += done.reached;
+        total.finished += done.finished;
+        total.dnc += done.dnc;
+        for warning in done.warnings {
+            self.warnings += 1;
+            if self.warnings <= limits::DOUBTS_TOLD {
+                eprintln!(
+                    "warning: line {}: {}",
+                    warning.line,
+                    sanitise(&warning.reason)
+                );
+                total.warnings.push(warning);
+            }
+        }
+        failed.extend(done.rejects);
+        self.rejects.add_listed(rows, &failed);
+        if self.session.output != Output::Table {
+            total.rejects.extend(failed);
+        }
+        Ok(())
+    }
+
+    /// A rejected do-not-call row becomes no lead, unless its ID has to be remembered.
+    fn line(&self, row: &Row, found: (LeadTreatment, &str)) -> TaskLine {
+        let line = self.file.line(row, found);
+        let has_id = line
+            .lead
+            .as_ref()
+            .is_some_and(|lead| lead.external_id.is_some());
+        if found.0 == LeadTreatment::Dnc && !has_id && (self.list.is_none() || row.error.is_some())
+        {
+            return self.file.line(row, (LeadTreatment::Suppress, found.1));
+        }
+        line
+    }
+
+    fn count_unknown(&mut self, status: &str) -> String {
+        let status = cell::excerpt(status);
+        let reason = format!("unknown status \"{status}\"");
+        if self.unknown.len() < STATUSES_LISTED || self.unknown.contains_key(&status) {
+            *self.unknown.entry(status).or_default() += 1;
+        }
+        reason
+    }
+
+    fn check(&self, tasks: Vec<TaskLine>) -> Result<Vec<CustomerReject>, Failure> {
+        let target = self.args.campaign.clone();
+        table::check(
+            self.session,
+            &ImportCheck {
+                target,
+                tasks,
+                ..ImportCheck::default()
+            },
+        )
+    }
+
+    fn send(
+        &self,
+        mut rows: Vec<TaskLine>,
+        settings: Option<LeadListEdit>,
+    ) -> Result<TasksImported, Failure> {
+        if rows.is_empty() && settings.is_none() {
+            return Ok(TasksImported::default());
+        }
+        if self.args.table.dry_run {
+            let count = |wanted: &[LeadTreatment]| {
+                rows.iter()
+                    .filter(|row| wanted.contains(&treatment_in(row)))
+                    .count() as u64
+            };
+            let (finished, dnc) = (
+                count(&[LeadTreatment::Finished]),
+                count(&[LeadTreatment::Dnc, LeadTreatment::Suppress]),
+            );
+            return Ok(TasksImported {
+                finished,
+                dnc,
+                rejects: self.check(rows)?,
+                ..TasksImported::default()
+            });
+        }
+        if !self.has_lists {
+            if rows
+                .iter()
+                .any(|row| treatment_in(row) != LeadTreatment::Dial)
+            {
+                return self.send_marks_without_lists(rows);
+            }
+            rows.iter_mut().for_each(|row| row.lead = None);
+        }
+        let request = match self.list {
+            Some(list) => ops::list_import(&self.args.campaign, list),
+            None => ops::task_import(&self.args.campaign),
+        };
+        let upload = TaskUpload {
+            rows,
+            recycle: self.args.recycle,
+            columns: self.file.headings(),
+            settings,
+        };
+        table::send(self.session, &request, &upload)
+    }
+
+    /// Below feature level 3, a node would dial these rows. Marked numbers go to the DNC list, and finished rows nowhere.
+    fn send_marks_without_lists(&self, rows: Vec<TaskLine>) -> Result<TasksImported, Failure> {
+        let (mut done, mut numbers) = (TasksImported::default(), Vec::new());
+        for row in rows {
+            if treatment_in(&row) == LeadTreatment::Finished {
+                done.finished += 1;
+                continue;
+            }
+            done.dnc += 1;
+            done.rejects.push(CustomerReject {
+                line: row.line,
+                reason: "the row is marked do-not-call".to_owned(),
+            });
+            numbers.extend(
+                row.number
+                    .into_iter()
+                    .chain(row.lead.unwrap_or_default().alternates),
+            );
+        }
+        for part in numbers.chunks(limits::IMPORT_ROWS) {
+            let invalid = table::check(
+                self.session,
+                &ImportCheck {
+                    numbers: part.to_vec(),
+                    ..ImportCheck::default()
+                },
+            )?;
+            let valid = (0u64..)
+                .zip(part)
+                .filter(|(index, _)| invalid.iter().all(|reject| reject.line != *index));
+            let request = OptOutRequest {
+                numbers: valid.map(|(_, number)| number.clone()).collect(),
+                why: Some("marked do-not-call in a lead file".to_owned()),
+            };
+            table::send(self.session, &ops::dnc_add(), &request)?;
+        }
+        Ok(done)
+    }
+
+    fn warn(&self) {
+        let TasksImported {
+            reached, elsewhere, ..
+        } = self.total;
+        if self.warnings > limits::DOUBTS_TOLD {
+            eprintln!("warning: {} rows have such warnings", self.warnings);
+        }
+        if reached > 0 {
+            eprintln!(
+                "warning: skipped people whose lead is finished (rows: {reached}); use --recycle or `strowger list recycle` to contact them again"
+            );
+        }
+        if elsewhere > 0 {
+            eprintln!(
+                "warning: duplicates that are open outside this list stay where they are (rows: {elsewhere})"
+            );
+        }
+        if !self.unknown.is_empty() {
+            let listed: Vec<String> = self
+                .unknown
+                .iter()
+                .map(|(status, rows)| format!("{status} ({rows})"))
+                .collect();
+            eprintln!(
+                "unknown statuses, not imported: {}; settle each with --status STATUS=dial, =finished or =dnc",
+                sanitise(&listed.join(", "))
+            );
+        }
+    }
+
+    fn finish(mut self) -> Result<Exit, Failure> {
+        self.warn();
+        let TasksImported {
+            made,
+            known,
+            reached,
+            finished,
+            dnc,
+            ..
+        } = self.total;
+        let closed = format!("{finished} finished by status, {dnc} do-not-call");
+        if self.args.table.dry_run {
+            eprintln!("{closed}");
+            return table::end_dry_run(self.session, &self.file.table, self.rejects);
+        }
+        if self.session.output == Output::Table {
+            let added = match self.list {
+                Some(list) => format!("list {}: {made} new leads", sanitise(list)),
+                None => format!("{made} new tasks"),
+            };
+            let rejected = self.rejects.count();
+            self.session.print(&format!("{added}, {known} duplicates, {rejected} rejected, {reached} already finished, {closed}\n"))?;
+        } else {
+            self.total.rejects.sort_by_key(|reject| reject.line);
+            self.total.rejects.dedup_by_key(|reject| reject.line);
+            let mut result = json!(self.total);
+            result["list"] = json!(self.list.or(self.has_lists.then_some("default")));
+            result["unknown_statuses"] = json!(self.unknown);
+            table::print_result(self.session, &self.file.table, &shape::TASKS_TAKEN, result)?;
+        }
+        let exit = self.rejects.finish()?;
+        Ok(if self.lost_marks > 0 {
+            Exit::Refused
+        } else {
+            exit
+        })
+    }
+}
+
+fn treatment_in(row: &TaskLine) -> LeadTreatment {
+    row.lead
+        .as_ref()
+        .and_then(|lead| lead.treatment)
+        .unwrap_or(LeadTreatment::Dial)
+}

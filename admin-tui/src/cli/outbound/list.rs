@@ -1,0 +1,245 @@
+//! `strowger list …`: the lead lists of campaigns.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Subcommand;
+use serde_json::{Value, json};
+use strowger_api::{LeadListEdit, RecycleRequest, ops};
+
+use super::lead_import::{self, ImportArgs};
+use super::list_export;
+use crate::cli::{Session, confirm, table};
+use crate::error::{Exit, Failure};
+use crate::render::{Output, shape};
+use crate::sheet::Separator;
+use crate::text::sanitise;
+
+/// How often a running recycle is polled.
+const POLL: Duration = Duration::from_millis(250);
+
+/// Verbs of lead lists.
+#[derive(Debug, Subcommand)]
+pub enum LeadListVerb {
+    /// List lead lists with their progress
+    List {
+        /// Only those of this campaign
+        campaign: Option<String>,
+    },
+    /// Show a list with its columns and its leads by result
+    Show(ListRef),
+    /// Import a lead file with all its columns. Rejected rows are skipped and cause exit code 1
+    Import {
+        /// The file.
+        #[command(flatten)]
+        file: ImportArgs,
+        /// List to create or extend; defaults to the file's name
+        #[arg(long, visible_alias = "list", value_name = "LIST")]
+        name: Option<String>,
+        /// Dial nobody until `list resume`
+        #[arg(long)]
+        paused: bool,
+        /// The list's settings.
+        #[command(flatten)]
+        settings: ListSettingsArgs,
+    },
+    /// Stop dialling a list; calls in progress continue
+    Pause(ListRef),
+    /// Resume a paused list
+    Resume(ListRef),
+    /// Change a list's priority or expiry
+    #[command(group(clap::ArgGroup::new("change").args(["priority", "expires"]).required(true).multiple(true)))]
+    Set {
+        /// The list.
+        #[command(flatten)]
+        target: ListRef,
+        /// Its settings.
+        #[command(flatten)]
+        settings: ListSettingsArgs,
+    },
+    /// Dial the selected leads again, with fresh attempts; never those on the DNC list
+    Recycle {
+        /// The list.
+        #[command(flatten)]
+        target: ListRef,
+        /// Results, such as no_answer,busy,machine; `list show` counts them
+        #[arg(long, value_delimiter = ',', required_unless_present_any = ["outcome", "status"])]
+        result: Vec<String>,
+        /// Outcome of the last call, or its group; repeatable
+        #[arg(long)]
+        outcome: Vec<String>,
+        /// File statuses that have finished a lead, such as NI
+        #[arg(long, value_delimiter = ',')]
+        status: Vec<String>,
+    },
+    /// Export a list's leads with their columns and results to .xlsx or .csv
+    Export {
+        /// The list.
+        #[command(flatten)]
+        target: ListRef,
+        /// Output file; overwritten if it exists
+        file: PathBuf,
+        /// CSV separator; by default the usual one in the site's time zone
+        #[arg(long)]
+        separator: Option<Separator>,
+    },
+    /// Delete a list and its columns; attempted and finished leads remain as bare tasks
+    Delete {
+        /// The list.
+        #[command(flatten)]
+        target: ListRef,
+        /// Skip the confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+}
+
+/// Names a list.
+#[derive(Debug, clap::Args)]
+pub struct ListRef {
+    /// Campaign name
+    pub campaign: String,
+    /// List name
+    pub list: String,
+}
+
+/// A list's settings.
+#[derive(Debug, Default, clap::Args)]
+pub struct ListSettingsArgs {
+    /// Lists with a higher priority are dialled first; a new list has 0
+    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    pub priority: Option<i32>,
+    /// When its open leads are closed, such as "2027-03-31 18:00", now or never
+    #[arg(long, value_name = "TIME")]
+    pub expires: Option<String>,
+}
+
+impl ListSettingsArgs {
+    fn edit(self, paused: Option<bool>) -> LeadListEdit {
+        LeadListEdit {
+            paused,
+            priority: self.priority,
+            expires: self.expires,
+        }
+    }
+}
+
+/// Runs a verb of lead lists.
+pub fn run(session: &Session, verb: LeadListVerb) -> Result<Exit, Failure> {
+    let set = |target: ListRef, edit: LeadListEdit| {
+        let request = ops::list_set(&target.campaign, &target.list).json();
+        session.one(&shape::LEAD_LIST, &session.client.send(request, &edit)?)
+    };
+    match verb {
+        LeadListVerb::List { campaign } => session.list(
+            ops::list_list().params(&[("campaign", campaign)]),
+            &shape::LEAD_LIST,
+        ),
+        LeadListVerb::Show(target) => {
+            let list = session
+                .client
+                .call(ops::list_show(&target.campaign, &target.list).json())?;
+            session.one(&shape::LEAD_LIST, &list)
+        }
+        LeadListVerb::Import {
+            file,
+            name,
+            paused,
+            settings,
+        } => {
+            let name = name.unwrap_or_else(|| name_of(&file.table.file));
+            lead_import::run(
+                session,
+                &file,
+                Some((name.as_str(), settings.edit(paused.then_some(true)))),
+            )
+        }
+        LeadListVerb::Pause(target) => set(target, ListSettingsArgs::default().edit(Some(true))),
+        LeadListVerb::Resume(target) => set(target, ListSettingsArgs::default().edit(Some(false))),
+        LeadListVerb::Set { target, settings } => set(target, settings.edit(None)),
+        LeadListVerb::Recycle {
+            target,
+            result,
+            outcome,
+            status,
+        } => recycle(
+            session,
+            &target,
+            &RecycleRequest {
+                results: result,
+                outcomes: outcome,
+                statuses: status,
+            },
+        ),
+        LeadListVerb::Export {
+            target,
+            file,
+            separator,
+        } => list_export::run(session, &target, &file, separator),
+        LeadListVerb::Delete { target, yes } => delete(session, &target, yes),
+    }
+}
+
+/// A reject file belongs to the list of its original.
+fn name_of(file: &Path) -> String {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    let original = name.trim_end_matches(".rejected.csv");
+    let stem = original.rsplit_once('.').map_or(original, |(stem, _)| stem);
+    let words = stem.split(|char: char| !char.is_alphanumeric() && !"_.".contains(char));
+    words
+        .filter(|word| !word.is_empty())
+        .collect::<Vec<_>>()
+        .join("-")
+}
+
+fn recycle(
+    session: &Session,
+    target: &ListRef,
+    selection: &RecycleRequest,
+) -> Result<Exit, Failure> {
+    let ListRef { campaign, list } = target;
+    let mut shown = session
+        .client
+        .send(ops::list_recycle(campaign, list).json(), selection)?;
+    while shown["operation"] == "recycle" {
+        std::thread::sleep(POLL);
+        shown = table::send(
+            session,
+            &ops::list_show(campaign, list).cast::<Value, Value>(),
+            &json!({}),
+        )?;
+    }
+    if shown["not_recycled"] != 0 {
+        eprintln!(
+            "warning: {} selected leads stay closed: on the DNC list, superseded by a newer lead, or at the limit of 20 calls",
+            shown["not_recycled"]
+        );
+    }
+    match session.output {
+        Output::Table => session.print(&format!("{} leads recycled\n", shown["recycled"])),
+        Output::Json | Output::Csv => session.one(&shape::LEAD_LIST, &shown),
+    }
+}
+
+fn delete(
+    session: &Session,
+    ListRef { campaign, list }: &ListRef,
+    yes: bool,
+) -> Result<Exit, Failure> {
+    let leads = session.client.call(ops::list_show(campaign, list))?.leads;
+    let question = format!("Delete list {} with its {leads} leads?", sanitise(list));
+    if !(yes || confirm::is_interactive() && confirm::prompt_yes_no(&question)?) {
+        return Err(Failure::usage(
+            "the deletion was not confirmed",
+            "add --yes",
+        ));
+    }
+    let deleted = session
+        .client
+        .call(ops::list_delete(campaign, list).json())?;
+    match session.output {
+        Output::Table if deleted["operation"].is_null() => session.print("done\n"),
+        Output::Table => session.print("dialling has stopped; the leads are being deleted\n"),
+        Output::Json | Output::Csv => session.one(&shape::LEAD_LIST, &deleted),
+    }
+}

@@ -1,0 +1,133 @@
+//! `strowger list export`: one row per lead, with the columns of its file and then its result.
+
+use std::path::Path;
+
+use serde_json::{Value, json};
+use strowger_api::{Task, TaskPage, ops};
+
+use super::lead_file::unique_heading;
+use super::list::ListRef;
+use crate::cli::{Session, table};
+use crate::error::{Exit, Failure};
+use crate::limits;
+use crate::render::{Output, shape};
+use crate::sheet::{Column, Kind, Layout, Separator, Sheet};
+use crate::text::sanitise;
+
+const RESULT_COLUMNS: [(&str, Kind); 11] = [
+    ("external_id", Kind::Text),
+    ("result", Kind::Text),
+    ("outcome", Kind::Text),
+    ("converted", Kind::Text),
+    ("attempts", Kind::Number),
+    ("last_attempt_at", Kind::Time),
+    ("last_number", Kind::Text),
+    ("last_agent", Kind::Text),
+    ("lead_number", Kind::Text),
+    ("lead_state", Kind::Text),
+    ("task", Kind::Text),
+];
+
+pub(super) fn run(
+    session: &Session,
+    ListRef { campaign, list }: &ListRef,
+    file: &Path,
+    separator: Option<Separator>,
+) -> Result<Exit, Failure> {
+    let headings = session.client.call(ops::list_show(campaign, list))?.columns;
+    let questions = match session.client.call(ops::campaign_show(campaign)) {
+        // A list outlives its campaign.
+        Err(Failure::Answered {
+            status: Some(404), ..
+        }) => Vec::new(),
+        found => found?.results.questions,
+    };
+    let zone = session.zone();
+    let mut sheet = Sheet::with_layout(file, separator, &zone, layout(&headings, &questions))?;
+    let (mut after, mut count) = (None, 0);
+    loop {
+        let query = [
+            ("after", after),
+            ("limit", Some(limits::RECORDS_PAGE.to_string())),
+        ];
+        let request = ops::list_export(campaign, list)
+            .params(&query)
+            .cast::<TaskPage, Value>();
+        let page = table::send(session, &request, &json!({}))?;
+        count += page.tasks.len();
+        for task in page.tasks {
+            sheet.add(&row(task))?;
+        }
+        after = page.next;
+        if after.is_none() {
+            break;
+        }
+    }
+    sheet.finish()?;
+    let name = file.display().to_string();
+    if session.output == Output::Table {
+        return session.print(&format!("exported {count} leads to {}\n", sanitise(&name)));
+    }
+    let zone = zone.iana_name().unwrap_or("UTC");
+    session.one(
+        &shape::EXPORTED,
+        &json!({ "file": name, "records": count, "timezone": zone }),
+    )
+}
+
+fn layout(headings: &[String], questions: &[String]) -> Layout {
+    let own = headings
+        .iter()
+        .map(|name| (name.as_str(), format!("column {name}"), Kind::Lines));
+    let results = RESULT_COLUMNS.map(|(name, kind)| (name, name.to_owned(), kind));
+    let answers = questions
+        .iter()
+        .map(|name| (name.as_str(), format!("answer {name}"), Kind::Text));
+    let mut columns: Vec<Column> = Vec::new();
+    for (name, field, kind) in own.chain(results).chain(answers) {
+        let heading = unique_heading(name, |name| {
+            columns
+                .iter()
+                .any(|other| other.heading.eq_ignore_ascii_case(name))
+        });
+        columns.push(Column {
+            heading,
+            width: 19,
+            field,
+            kind,
+        });
+    }
+    Layout {
+        name: "Leads".to_owned(),
+        columns,
+    }
+}
+
+fn row(task: Task) -> Value {
+    let (lead, last, response) = (
+        task.lead.unwrap_or_default(),
+        task.attempts.last(),
+        task.response,
+    );
+    let mut row = json!({
+        "external_id": lead.external_id,
+        "result": task.result,
+        "outcome": last.map(|attempt| &attempt.outcome),
+        "converted": if response.converted { "yes" } else { "no" },
+        "attempts": task.attempts.len() + usize::from(response.sent_at.is_some()),
+        "last_attempt_at": last.map(|attempt| &attempt.at).or(response.sent_at.as_ref()),
+        "last_number": last.map(|attempt| &attempt.number),
+        "last_agent": last.map(|attempt| &attempt.agent),
+        "lead_number": task.number,
+        "lead_state": task.state,
+        "task": task.id,
+    });
+    for (heading, text) in lead.columns {
+        // Leading white space would hide a formula from the guard.
+        row[format!("column {heading}")] = text.trim_start().into();
+    }
+    for (question, answer) in response.answers {
+        row[format!("answer {question}")] = answer.into();
+    }
+    row
+}

@@ -1,0 +1,276 @@
+//! Adds tasks and leads, singly or in batches. Within a request, DNC marks and finished statuses are committed first.
+
+use axum::Json;
+use axum::extract::Path;
+use strowger_api as api;
+use strowger_core::ids::{CampaignName, TaskId};
+use strowger_core::limits::{LIST_COLUMNS, TASKS_PER_COMMAND};
+use strowger_core::outbound::list::{DEFAULT_LIST, ListError};
+use strowger_core::outbound::task::Task;
+use strowger_core::state::command::{
+    CrmChange, LeadAction, LeadBatch, LeadsImported, NewLead, Rejection, Reply, TaskBatch,
+    TaskChange, TaskReply,
+};
+use strowger_platform::fault::code;
+use strowger_service::commit::unexpected_reply;
+use strowger_service::crm::customers::invalid_body;
+use strowger_service::error::{ApiError, Body};
+use strowger_service::reader::Reader;
+
+use super::campaigns::visible_campaign;
+use super::lists;
+use crate::limits;
+
+const BLOCKED: &str = "the lead is marked do-not-call, or is on the DNC list";
+
+pub async fn into_default(
+    reader: Reader,
+    Path(name): Path<String>,
+    Body(upload): Body<api::TaskUpload>,
+) -> Result<Json<api::TasksImported>, ApiError> {
+    Ok(Json(import(&reader, &name, None, upload).await?.0))
+}
+
+pub async fn into_list(
+    reader: Reader,
+    Path((name, list)): Path<(String, String)>,
+    Body(upload): Body<api::TaskUpload>,
+) -> Result<Json<api::TasksImported>, ApiError> {
+    Ok(Json(import(&reader, &name, Some(&list), upload).await?.0))
+}
+
+pub async fn create(
+    reader: Reader,
+    Body(request): Body<api::CreateTaskRequest>,
+) -> Result<Json<api::Task>, ApiError> {
+    let site = reader.site()?;
+    let campaign = visible_campaign(&site, &request.campaign)?;
+    let line = api::TaskLine {
+        id: None,
+        line: 0,
+        customer: request.customer,
+        number: request.number,
+        due: request.due,
+        agent: request.agent,
+        why: request.why,
+        data: request.data,
+        priority: request.priority,
+        lead: request.lead,
+    };
+    let id = if request.list.is_some() || is_lead(&line) {
+        let list = request.list.as_deref().unwrap_or(DEFAULT_LIST);
+        let upload = api::TaskUpload {
+            rows: vec![line],
+            recycle: request.recycle,
+            ..api::TaskUpload::default()
+        };
+        let (total, id) = import(&reader, campaign.as_str(), Some(list), upload).await?;
+        id.ok_or_else(|| not_added(total))?
+    } else {
+        let parsed = reader.blocking(move |reader| reader.lead_parser(&site, &campaign).task(line));
+        let change = TaskChange::Add(parsed.await?.map_err(invalid_body)?);
+        match reader.propose(None, CrmChange::Task(change)).await? {
+            Reply::Task(TaskReply::Made { task, .. }) => task,
+            other => return Err(unexpected_reply(&other)),
+        }
+    };
+    let found = reader
+        .wait_stored(move |reader| reader.row::<Task>(id))
+        .await?;
+    let found = found.ok_or_else(|| ApiError::not_found(format!("task {id}")))?;
+    Ok(Json(reader.task(&found)))
+}
+
+fn is_lead(line: &api::TaskLine) -> bool {
+    line.priority || line.lead.is_some()
+}
+
+fn not_added(mut total: api::TasksImported) -> ApiError {
+    let (what, next) = match total.rejects.pop() {
+        Some(reject) => return invalid_body(reject.reason),
+        None if total.dnc > 0 => (BLOCKED, "see `strowger dnc list`"),
+        None if total.finished > 0 => (
+            "the lead's status means finished",
+            "it is stored, but not dialled",
+        ),
+        None => (
+            "this person's lead is finished",
+            "to contact them again, set `recycle` or use `strowger list recycle`",
+        ),
+    };
+    ApiError::new(code::REFUSED, what, next)
+}
+
+/// Returns the totals and the last open lead. Without a `list`, do-not-call rows are rejected.
+async fn import(
+    reader: &Reader,
+    name: &str,
+    list: Option<&str>,
+    upload: api::TaskUpload,
+) -> Result<(api::TasksImported, Option<TaskId>), ApiError> {
+    let site = reader.site()?;
+    let campaign = visible_campaign(&site, name)?;
+    if list.is_some() || upload.settings.is_some() || upload.rows.iter().any(is_lead) {
+        reader.require_level(3, "a lead list")?;
+    }
+    let template = empty_batch(reader, &campaign, list.unwrap_or(DEFAULT_LIST), &upload)?;
+    let (headings, is_empty) = (template.columns.clone(), upload.rows.is_empty());
+    let parsed = reader.blocking(move |reader| {
+        let parser = reader.lead_parser(&site, &campaign);
+        let rows = upload.rows.into_iter();
+        rows.map(|row| (row.line, parser.lead(row, &headings)))
+            .collect::<Vec<_>>()
+    });
+    let (mut total, mut leads, mut last) =
+        (api::TasksImported::default(), Vec::<NewLead>::new(), None);
+    for (line, parsed) in parsed.await? {
+        let about = |reason| api::CustomerReject { line, reason };
+        match parsed {
+            Ok(parsed) => {
+                total.warnings.extend(parsed.warning.map(about));
+                leads.push(parsed.new);
+            }
+            Err(reason) => total.rejects.push(about(reason)),
+        }
+    }
+    leads.sort_by_key(|new| new.action == LeadAction::Dial);
+    let largest = leads
+        .iter()
+        .map(|new| new.lead.text_bytes())
+        .max()
+        .unwrap_or(0);
+    let size = (limits::LEAD_BATCH_BYTES / largest.max(1)).clamp(1, TASKS_PER_COMMAND);
+    // An upload without rows creates or configures the list.
+    for part in leads.chunks(size).chain(is_empty.then_some(&leads[..])) {
+        let mut done = commit(
+            reader,
+            LeadBatch {
+                leads: part.to_vec(),
+                ..template.clone()
+            },
+        )
+        .await?;
+        if list.is_none() {
+            done.refused
+                .extend(done.dnc.iter().map(|index| (*index, BLOCKED.to_owned())));
+        }
+        last = done.task.or(last);
+        add_up(&mut total, done, part);
+    }
+    total.rejects.sort_by_key(|reject| reject.line);
+    Ok((total, last))
+}
+
+/// Validates all of an upload but its rows.
+fn empty_batch(
+    reader: &Reader,
+    campaign: &CampaignName,
+    list: &str,
+    upload: &api::TaskUpload,
+) -> Result<LeadBatch, ApiError> {
+    if upload.rows.len() > limits::PAGE_MAX {
+        return Err(ApiError::bad_request(
+            "too many rows",
+            "send at most 1,000 rows per request",
+        ));
+    }
+    let is_plain = |char: char| char.is_alphanumeric() || "-_. ".contains(char);
+    if list.len() > limits::LIST_NAME_BYTES
+        || !list.starts_with(char::is_alphanumeric)
+        || !list.chars().all(is_plain)
+    {
+        let next = "use up to 100 letters, digits, spaces and -_. and begin with a letter or digit";
+        return Err(ApiError::bad_request(
+            format!("invalid list name \"{list:.40}\""),
+            next,
+        ));
+    }
+    let site = reader.site()?;
+    if reader.is_list_name_taken(&site, campaign, list) {
+        let what = format!("list {list} dates from before the campaign was in your scope");
+        return Err(ApiError::new(code::REFUSED, what, "use another list name"));
+    }
+    let client = site
+        .campaign(campaign)
+        .and_then(|spec| site.client_of_campaign(spec));
+    Ok(LeadBatch {
+        settings: lists::settings(reader, &upload.settings.clone().unwrap_or_default())?,
+        columns: headings(upload)?,
+        recycle: upload.recycle,
+        // A client's staff must not block numbers for other clients.
+        dnc_list: reader.scope.client().or(site.dnc_list(client)).cloned(),
+        ..LeadBatch::new(campaign.clone(), list, Vec::new())
+    })
+}
+
+/// The declared headings, then any others that the rows use.
+fn headings(upload: &api::TaskUpload) -> Result<Vec<String>, ApiError> {
+    let used = upload
+        .rows
+        .iter()
+        .flat_map(|row| &row.lead)
+        .flat_map(|lead| lead.columns.keys());
+    let mut headings = Vec::new();
+    for heading in upload.columns.iter().chain(used) {
+        if headings.contains(heading) {
+            continue;
+        }
+        if !(1..=limits::LIST_HEADING_BYTES).contains(&heading.len()) {
+            return Err(ApiError::bad_request(
+                format!("invalid heading \"{heading:.40}\""),
+                "use 1 to 256 bytes",
+            ));
+        }
+        if headings.len() == LIST_COLUMNS {
+            return Err(ApiError::from_rejection(&Rejection::List(
+                ListError::TooManyColumns,
+            )));
+        }
+        headings.push(heading.clone());
+    }
+    Ok(headings)
+}
+
+/// Below feature level 3, the rows become plain tasks.
+async fn commit(reader: &Reader, batch: LeadBatch) -> Result<LeadsImported, ApiError> {
+    let change = match reader.has_level(3) {
+        true => TaskChange::Import(batch),
+        false => TaskChange::List(TaskBatch {
+            campaign: batch.campaign,
+            tasks: batch.leads.into_iter().map(|new| new.task).collect(),
+            round: None,
+            skip_reached: false,
+        }),
+    };
+    match reader.propose(None, CrmChange::Task(change)).await? {
+        Reply::Task(TaskReply::Imported(done)) => Ok(*done),
+        Reply::Task(TaskReply::Listed {
+            made,
+            known,
+            refused,
+            ..
+        }) => Ok(LeadsImported {
+            made,
+            known,
+            refused,
+            ..LeadsImported::default()
+        }),
+        other => Err(unexpected_reply(&other)),
+    }
+}
+
+fn add_up(total: &mut api::TasksImported, done: LeadsImported, leads: &[NewLead]) {
+    total.made += done.made;
+    total.known += done.known;
+    total.elsewhere += done.elsewhere;
+    total.reached += done.skipped;
+    total.finished += done.finished;
+    total.dnc += done.dnc.len() as u64;
+    let rejects = done.refused.into_iter().filter_map(|(index, reason)| {
+        Some(api::CustomerReject {
+            line: leads.get(usize::try_from(index).ok()?)?.lead.line,
+            reason: api::reword(&reason),
+        })
+    });
+    total.rejects.extend(rejects);
+}

@@ -1,0 +1,94 @@
+//! Views of lead lists, and of the lead data of tasks.
+
+use strowger_api as api;
+use strowger_core::ids::{CampaignName, TaskId, TenantId};
+use strowger_core::outbound::lead::Lead;
+use strowger_core::outbound::list::{LeadList, SweepAction, read_lists};
+use strowger_core::outbound::task::keys;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::time::TimeMs;
+
+use crate::limits::TASKS_LATER;
+
+/// A list with its counters.
+pub fn list(row: &LeadList, now: TimeMs) -> api::LeadList {
+    let state = match row {
+        _ if row.is_deleted() => "deleted",
+        _ if row.has_ended(now) => "expired",
+        _ if row.is_paused => "paused",
+        _ => "active",
+    };
+    let operation = row.sweep.as_ref().map(|sweep| match sweep.action {
+        SweepAction::Recycle(_) => "recycle",
+        SweepAction::Expire => "expire",
+        SweepAction::Delete => "delete",
+    });
+    api::LeadList {
+        campaign: row.campaign.to_string(),
+        name: row.name.clone(),
+        state: state.to_owned(),
+        operation: operation.map(str::to_owned),
+        priority: row.priority,
+        expires_at: row.expires_at.map(TimeMs::rfc3339),
+        created_at: row.created_at.rfc3339(),
+        columns: row.columns.clone(),
+        leads: row.counts.tasks.total(),
+        left: row.counts.tasks.remaining(),
+        attempted: row.counts.attempted,
+        reached: row.counts.tasks.reached,
+        converted: row.counts.converted,
+        results: row.counts.results.clone(),
+        recycled: row.recycled,
+        not_recycled: row.not_recycled,
+    }
+}
+
+/// A task's lead data, with the id of its list in place of the name.
+pub(super) fn lead(row: &Lead) -> Option<api::TaskLead> {
+    (*row != Lead::default()).then(|| api::TaskLead {
+        list: row.list.map(|id| id.to_string()),
+        external_id: row.external_id.clone(),
+        name: row.name.clone(),
+        emails: row.emails.clone(),
+        alternates: row.alternates.iter().map(ToString::to_string).collect(),
+        other_numbers: row.other_numbers.iter().map(ToString::to_string).collect(),
+        status: row.status.clone(),
+        priority: row.is_priority,
+        columns: row.columns.iter().cloned().collect(),
+    })
+}
+
+/// A campaign's waiting tasks that not everybody can take now.
+pub(super) struct HeldTasks {
+    /// The lists that are paused or have ended.
+    pub(super) lists: Vec<LeadList>,
+    /// Up to [`TASKS_LATER`] other tasks that are scheduled for later.
+    pub(super) later: Vec<TaskId>,
+}
+
+impl HeldTasks {
+    pub(super) fn read(
+        rows: &dyn RowsRead,
+        tenant: &TenantId,
+        campaign: &str,
+        now: TimeMs,
+    ) -> Self {
+        let campaign = CampaignName::from(campaign);
+        let (active, lists): (Vec<LeadList>, Vec<LeadList>) = read_lists(rows, tenant, &campaign)
+            .into_iter()
+            .partition(|list| list.is_active(now));
+        let lanes = active
+            .iter()
+            .flat_map(|list| list.lanes.iter().map(move |lane| list.lane_prefix(lane)));
+        let later = std::iter::once(keys::waiting(tenant, &campaign))
+            .chain(lanes)
+            .flat_map(|prefix| {
+                let after = keys::by_time(prefix.clone(), now, TaskId(u64::MAX));
+                rows.scan(Table::TaskIndex, &prefix, Some(&after), TASKS_LATER)
+            })
+            .filter_map(|(key, _)| keys::id_of(&key))
+            .take(TASKS_LATER)
+            .collect();
+        Self { lists, later }
+    }
+}
