@@ -160,6 +160,7 @@ impl<'w> Accounts<'w> {
         self.attempts().map_err(|why| ("attempts", why))?;
         check_refunds(&self.tasks, self.records.values()).map_err(|why| ("refund", why))?;
         self.task_lists().map_err(|why| ("task-lists", why))?;
+        super::leads::check_lists(&self.tasks, self.state).map_err(|why| ("task-lists", why))?;
         self.cases().map_err(|why| ("cases", why))?;
         self.case_sums().map_err(|why| ("case-sums", why))?;
         self.standings().map_err(|why| ("standings", why))?;

@@ -1,4 +1,4 @@
-//! Two campaigns on shared agents, whose lead lists overlap and are imported, paused, recycled and deleted at random.
+//! Two campaigns on shared agents, whose lead lists overlap and are imported, paused, recycled, expired and deleted at random.
 //! The `forbidden-call` check judges their calls by numbers and carrier responses alone.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,12 +7,12 @@ use strowger_core::call::cdr::CdrRow;
 use strowger_core::ids::{CallId, ListId, TaskId};
 use strowger_core::number::E164;
 use strowger_core::outbound::dial_result::DialResult;
-use strowger_core::outbound::list::RecycleFilter;
-use strowger_core::outbound::task::{CallTask, NewTask};
+use strowger_core::outbound::list::{ListCounts, RecycleFilter};
+use strowger_core::outbound::task::{CallTask, NewTask, Task};
 use strowger_core::site::{DiallingMode, Retry, Site};
 use strowger_core::state::State;
 use strowger_core::state::command::{
-    LeadBatch, ListChange, ListSettings, NewLead, NewOptOut, TaskChange,
+    LeadAction, LeadBatch, ListChange, ListExpiry, ListSettings, NewLead, NewOptOut, TaskChange,
 };
 
 use super::books::is_outside;
@@ -85,12 +85,23 @@ pub fn manage(world: &mut World, state: &State) -> Option<TaskChange> {
         (1, Some(_)) => ListChange::Delete,
         (draw @ 2..=6, Some(_)) => ListChange::Set(ListSettings {
             is_paused: Some(draw < 4),
-            ..ListSettings::default()
+            priority: Some(i32::from(world.chance.once_in(500))),
+            expiry: Some(match draw {
+                6 => ListExpiry::At(state.meta.now.plus(world.chance.within(0, 5_000))),
+                _ => ListExpiry::Never,
+            }),
         }),
         (7..=10, Some(_)) => ListChange::Recycle(RecycleFilter {
-            results: ["answered", "busy", "no_answer", "machine", "cancelled"]
-                .map(str::to_owned)
-                .to_vec(),
+            results: [
+                "answered",
+                "busy",
+                "no_answer",
+                "machine",
+                "cancelled",
+                "expired",
+            ]
+            .map(str::to_owned)
+            .to_vec(),
             ..RecycleFilter::default()
         }),
         _ => return Some(import(world, campaign, person)),
@@ -117,6 +128,10 @@ fn import(world: &mut World, campaign: &str, person: u64) -> TaskChange {
     });
     new.lead.alternates = numbers.collect();
     new.lead.is_priority = world.chance.once_in(200);
+    new.lead.id_hash = world.chance.once_in(500).then_some(person);
+    if world.chance.once_in(100) {
+        new.action = LeadAction::Finish;
+    }
     TaskChange::Import(LeadBatch {
         recycle: world.chance.once_in(300),
         ..LeadBatch::new(campaign.into(), list_of(person), vec![new])
@@ -191,6 +206,37 @@ impl World {
             None
         }
     }
+}
+
+/// Every lead has its list, whose counters and lane heads agree with its leads.
+pub fn check_lists(tasks: &[Task], state: &State) -> Result<(), String> {
+    if let Some(task) = tasks
+        .iter()
+        .find(|task| task.lead.list.is_some() && state.list_of(task).is_none())
+    {
+        return Err(format!("the list of {} is missing", task.id));
+    }
+    for list in state.lead_lists.values() {
+        let (mut counts, mut heads) = (ListCounts::default(), BTreeMap::new());
+        for task in tasks.iter().filter(|task| task.lead.list == Some(list.id)) {
+            counts.add(task);
+            if task.is_waiting() {
+                let own = (task.open_to_all_at(), task.id);
+                let head = heads
+                    .entry((task.lead.zone, task.lead.is_priority))
+                    .or_insert(own);
+                *head = own.min(*head);
+            }
+        }
+        let lanes = list
+            .lanes
+            .iter()
+            .map(|lane| ((lane.zone, lane.is_priority), (lane.due, lane.head)));
+        if counts != list.counts || heads != BTreeMap::from_iter(lanes) {
+            return Err(format!("{list:?} should have {counts:?} and {heads:?}"));
+        }
+    }
+    Ok(())
 }
 
 fn with_person(task: &CallTask) -> Option<(&CallTask, u64)> {
