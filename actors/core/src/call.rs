@@ -341,6 +341,9 @@ pub struct LegRow {
     /// Set for an outside number that rings for Follow Me, a ring group or an agent.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub external: Option<Box<external::ExternalLeg>>,
+    /// A campaign's trunk leg that its owner ended without having built an INVITE.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_unsent: bool,
     /// The recording policy of the route or ring group that led to it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
@@ -392,6 +395,7 @@ impl LegRow {
             is_secure: false,
             external: None,
             record: None,
+            is_unsent: false,
         }
     }
 

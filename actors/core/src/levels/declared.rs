@@ -18,6 +18,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("CampaignSpec.attempts_per_week", 3),
     ("CampaignSpec.has_default_delays", 3),
     ("CampaignSpec.redial", 3),
+    ("LegRow.is_unsent", 3),
     ("CampaignSpec.weight", 3),
     ("RecordsSpec.attempts_per_week", 3),
     ("CallRow.auto_dial", 3),

@@ -120,6 +120,6 @@ impl CdrRow {
         let is_campaign = self.task.is_some() || self.campaign_call.is_some();
         self.legs
             .iter()
-            .filter(move |leg| is_campaign && leg.is_outside_party())
+            .filter(move |leg| is_campaign && leg.is_outside_party() && !leg.is_unsent)
     }
 }

@@ -30,7 +30,7 @@ use crate::{agentless, cases, join, reviews, statements, tasks};
 const CUSTOMER: &str = "+861062345678";
 
 /// Amy and Bob serve Acme's queue `support` and its campaign. Dan serves only Zeta's `sales`.
-fn world_with(change: impl FnOnce(&mut Site, &mut CampaignSpec)) -> World {
+pub fn world_with(change: impl FnOnce(&mut Site, &mut CampaignSpec)) -> World {
     let mut world = tasks::world_with(|site, campaign| {
         let outcomes = site.workplace.outcomes.clone();
         *site = statements::outsourced(site.clone());
@@ -69,7 +69,7 @@ fn world_with(change: impl FnOnce(&mut Site, &mut CampaignSpec)) -> World {
 }
 
 /// Amy talks for a minute. Returns the call, the customer's leg and hers.
-fn connect(world: &mut World, is_campaign: bool) -> (CallId, LegId, LegId) {
+pub fn connect(world: &mut World, is_campaign: bool) -> (CallId, LegId, LegId) {
     let call = if is_campaign {
         tasks::add(world, CUSTOMER);
         tasks::begun(world, "amy")

@@ -1,13 +1,19 @@
 //! Statements that price dials, agentless minutes, surveys and agent hours.
 
-use strowger_core::call::Cause;
 use strowger_core::call::cdr::CdrRow;
-use strowger_core::site::{ClientSpec, PriceSpec, PricedUnit};
+use strowger_core::call::{Cause, LegRole};
+use strowger_core::site::{ClientSpec, PriceSpec, PricedUnit, Target};
+use strowger_core::state::command::Observation;
 use strowger_core::statistics::statement::{BillingTerms, StatementBuilder};
 use strowger_core::time::TimeMs;
 
 use crate::agentless::{enter, ivr, round};
+use crate::attribution;
+use crate::harness::tenant;
+use crate::recording_policy::answer_all;
+use crate::statements::{statement, terms};
 use crate::tasks::{add, begun, customer, picks_up, world_with};
+use crate::transfer::{hangs_up, refer};
 
 /// The total at a price of 1,000 per unit.
 fn billed(cdrs: &[CdrRow], per: PricedUnit) -> u64 {
@@ -88,5 +94,73 @@ fn agent_hours_cover_dialling_talk_and_wrap_up() {
         units.map(|per| billed(&world.cdrs(), per)),
         [20, 1_000, 0],
         "73 s are 0.020 hours"
+    );
+}
+
+#[test]
+fn a_rerouted_dial_is_billed_only_if_its_invite_was_sent() {
+    for (is_sent, total) in [(true, 2_000), (false, 1_000)] {
+        let mut world = world_with(|site, _| {
+            let backup = site.trunks.values().next().expect("a trunk").clone();
+            site.trunks.insert("backup".into(), backup);
+            for route in &mut site.routes {
+                let mut second = route.trunks[0].clone();
+                second.what = "backup".into();
+                route.trunks.push(second);
+            }
+        });
+        add(&mut world, "+861062345678");
+        let call = begun(&mut world, "amy");
+        picks_up(&mut world, call, "1001");
+        let first = customer(&world, call);
+        if is_sent {
+            world.ends(call, first, Cause::from_status(503));
+        } else {
+            world.observe(
+                call,
+                vec![Observation::leg_ended(first, Cause::from_status(503))],
+            );
+        }
+        let legs = world.row(call).legs;
+        let second = legs
+            .iter()
+            .find(|leg| leg.is_live() && matches!(leg.role, LegRole::Trunk(..)));
+        let second = second.expect("the other trunk is tried").id;
+        world.answers(call, second);
+        hangs_up(&mut world, call, second);
+        assert_eq!(billed(&world.cdrs(), PricedUnit::Dial), total);
+    }
+}
+
+#[test]
+fn agent_hours_exclude_another_clients_queue() {
+    let mut world = attribution::world_with(|site, campaign| {
+        site.workplace.outcomes.clear();
+        campaign.wrap_ms = 0;
+        let mut number = site.numbers["4008"].clone();
+        number.target = Target::Queue("sales".into());
+        site.numbers.insert("4077".into(), number);
+        for client in site.clients.values_mut() {
+            client.prices = vec![PriceSpec {
+                per: PricedUnit::AgentHour,
+                amount: 1_000,
+            }];
+        }
+    });
+    let (call, callee, amy) = attribution::connect(&mut world, true);
+    refer(&mut world, call, amy, "4077");
+    answer_all(&mut world, call);
+    assert!(world.row(call).agent.is_some(), "Zeta's queue answers");
+    world.advance(600_000);
+    hangs_up(&mut world, call, callee);
+    world.advance(60_000);
+    let terms = world.state(|state| {
+        let site = state.site(&tenant()).expect("applied");
+        terms(0, site).excluding([site.clients[&"zeta".into()].clone()])
+    });
+    assert_eq!(
+        statement(&world, &[terms]).total(false),
+        16,
+        "Amy's minute is 0.016 hours"
     );
 }

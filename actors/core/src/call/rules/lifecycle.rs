@@ -421,6 +421,8 @@ impl State {
             return;
         }
         self.extend_recall_window(id, leg_id, cause);
+        let is_campaign =
+            self.has_level(3) && self.calls.get(&id).is_some_and(|call| call.task.is_some());
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
@@ -435,6 +437,11 @@ impl State {
         leg.cause = Some(cause);
         leg.checkpoint = None;
         if leg.sip_call_id.is_empty() {
+            // A failover ends unanswered legs itself, so this report is from the node that would have sent the INVITE.
+            leg.is_unsent = is_campaign
+                && leg.is_outside_party()
+                && leg.answered_at.is_none()
+                && sip_call_id.is_empty();
             leg.sip_call_id = sip_call_id;
         }
         let leg = leg.clone();

@@ -130,7 +130,7 @@ impl State {
         let callees = || {
             cdr.legs
                 .iter()
-                .filter(|leg| matches!(leg.role, LegRole::Trunk(..)))
+                .filter(|leg| matches!(leg.role, LegRole::Trunk(..)) && !leg.is_unsent)
         };
         let Some(dialled_at) = callees()
             .map(|leg| leg.started_at)
