@@ -460,6 +460,7 @@ pub(super) fn read_site(
     reading.read_sections("value", values, SiteReader::customer_value);
     reading.read_sections("segment", segments, SiteReader::customer_segment);
     reading.read_sections("campaign", campaigns, SiteReader::campaign);
+    super::script::accept::apply_survey_defaults(&mut reading.read.site);
     let names = [
         reading.resolve_voicemail_operator(),
         reading.check_queue_references(),

@@ -5,6 +5,7 @@
 
 pub(super) mod accept;
 pub(super) mod attendant;
+mod offered;
 pub(super) mod record;
 pub(super) mod values;
 
@@ -217,7 +218,7 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::text(
         "accept",
         "\"1-5,9\"",
-        "valid answers, as numbers and ranges; other input is discarded and uses one of `tries`",
+        "valid answers, as numbers and ranges; other input is discarded and uses one of `tries`. In surveys, it defaults to the choices offered",
         |_, step, text| {
             step.accept = Some(text);
             Ok(())

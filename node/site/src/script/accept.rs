@@ -1,5 +1,6 @@
 //! `accept`: the valid answers to an IVR or survey question.
 
+use strowger_core::ids::FlowName;
 use strowger_core::limits::CHOICE_DIGITS;
 use strowger_core::site::{CollectSpec, DigitRule, FlowStep, Site};
 use strowger_platform::fault::OperatorError;
@@ -60,31 +61,46 @@ pub(crate) fn suffix(ask: &CollectSpec) -> String {
     format!(" (accept {})", ranges.collect::<Vec<_>>().join(","))
 }
 
-/// Multiple-choice survey questions that accept any digit.
+/// Limits survey questions without `accept` to the choices that they offer.
+pub(crate) fn apply_survey_defaults(site: &mut Site) {
+    for (name, index, _) in unrestricted_questions(site) {
+        let steps = site
+            .flows
+            .get_mut(&name)
+            .and_then(|flow| flow.steps.get_mut(index..));
+        if let Some([FlowStep::Ask(ask), rest @ ..]) = steps {
+            ask.accept = super::offered::answers(ask, rest);
+        }
+    }
+}
+
+/// Warns of the questions whose choices are unknown.
 pub(crate) fn survey_warnings(site: &Site) -> Vec<String> {
-    let mut warnings = Vec::new();
+    let warnings = unrestricted_questions(site).into_iter().map(|(name, _, variable)| {
+        format!("flow {name}: survey question `{variable}` stores any digit; list its answers, such as accept = \"1-5\"")
+    });
+    warnings.collect()
+}
+
+/// The flow, step and variable of each multiple-choice survey question that accepts any digit.
+fn unrestricted_questions(site: &Site) -> Vec<(FlowName, usize, String)> {
+    let mut questions = Vec::new();
     for (name, flow) in &site.flows {
         let is_post_call = site
             .queues
             .values()
             .any(|queue| queue.survey.as_ref() == Some(name));
-        for step in &flow.steps {
+        for (index, step) in flow.steps.iter().enumerate() {
+            let mut campaigns = site.records.campaigns.values();
             if let FlowStep::Ask(ask) = step
                 && let DigitRule::Any { most, into, .. } = &ask.digits
                 && ask.accept.is_empty()
                 && *most <= CHOICE_DIGITS
-                && (is_post_call
-                    || site
-                        .records
-                        .campaigns
-                        .values()
-                        .any(|spec| spec.content.questions.contains(into)))
+                && (is_post_call || campaigns.any(|spec| spec.content.questions.contains(into)))
             {
-                warnings.push(format!(
-                    "flow {name}: survey question `{into}` stores any digit; list its answers, such as accept = \"1-5\""
-                ));
+                questions.push((name.clone(), index, into.clone()));
             }
         }
     }
-    warnings
+    questions
 }

@@ -13,7 +13,7 @@ use strowger_core::acd::agent::AgentState;
 use strowger_core::call::CallRow;
 use strowger_core::ids::{Extension, TenantId};
 use strowger_core::ports::Table;
-use strowger_core::site::Site;
+use strowger_core::site::{FlowStep, Site};
 use strowger_core::state::command::{Command, Reply, SiteApply};
 use strowger_core::state::engine::store::{
     account_secret, lookup_secret, secret_key, site_key, webhook_secret,
@@ -119,9 +119,8 @@ pub(crate) async fn submit(
         let fault = inactive_level(&format!("`{}`", key.name), key.level);
         return Err(ApiError(fault.at(key.place.clone())));
     }
-    for campaign in read.site.records.campaigns.values_mut() {
-        // It follows from an absent key, so it must not make the site need level 3.
-        campaign.has_default_delays &= active >= 3;
+    if active < 3 {
+        clear_level_3_defaults(&mut read.site);
     }
     keep_realm(context, &mut read.site);
     lacking.check(&read.site)?;
@@ -161,6 +160,18 @@ pub(crate) async fn submit(
         })?;
     }
     apply(context, plan, read.site, read.text, secrets, generated).await
+}
+
+/// These values follow from absent keys, so they must not make a site need level 3.
+fn clear_level_3_defaults(site: &mut Site) {
+    for campaign in site.records.campaigns.values_mut() {
+        campaign.has_default_delays = false;
+    }
+    for step in site.flows.values_mut().flat_map(|flow| &mut flow.steps) {
+        if let FlowStep::Ask(ask) = step {
+            ask.accept.clear();
+        }
+    }
 }
 
 /// True if the site file is that of the version before `base`, as when it is applied again after a rollback.
