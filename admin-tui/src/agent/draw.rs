@@ -96,7 +96,9 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, look: AgentTheme, now: i64) -> Vec
     let space = height.saturating_sub(rows.len() + work.len());
     // One line would be the heading alone.
     if space > 1 {
-        let records = customer::records(app, columns).into_iter();
+        let records = customer::lead_columns(app, columns)
+            .into_iter()
+            .chain(customer::records(app, columns));
         let contacts = contacts(app, columns, look).into_iter();
         let reviews = reviews::rows(app, columns, look).into_iter();
         rows.extend(records.chain(contacts).chain(reviews).take(space));
@@ -262,7 +264,15 @@ fn card(app: &App, look: AgentTheme) -> Vec<Row> {
     let customer = card.customer.as_ref();
     let mut rows =
         Vec::from_iter(colleague(call, language).map(|text| Row::Line(text, look.loud())));
-    rows.push(Row::Line(heading(call, customer, language), look.strong()));
+    let lead = desk
+        .tasks
+        .lead
+        .as_ref()
+        .and_then(|lead| lead.name.as_deref());
+    rows.push(Row::Line(
+        heading(call, lead, customer, language),
+        look.strong(),
+    ));
     rows.push(Row::Line(facts(app, call, card), Style::new()));
     if !call.call_data.is_empty() {
         let data: Vec<String> = call
@@ -361,11 +371,16 @@ fn rule(heading: &str, columns: usize, look: AgentTheme) -> Row {
     Row::Line(words + &rest, look.dim())
 }
 
-fn heading(call: &DeskCall, customer: Option<&Customer>, language: Language) -> String {
+fn heading(
+    call: &DeskCall,
+    lead: Option<&str>,
+    customer: Option<&Customer>,
+    language: Language,
+) -> String {
     let number = Some(number(call)).filter(|number| !number.is_empty());
     let tier = customer.and_then(|customer| customer.tier.as_ref());
     let tier = tier.map(|tier| format!("★ {tier}  ")).unwrap_or_default();
-    let name = customer.map(|customer| customer.name.as_str());
+    let name = lead.or(customer.map(|customer| customer.name.as_str()));
     let name = name.or(call.with.as_deref()).or(number);
     let name = name.unwrap_or_else(|| Text::Withheld.say(language));
     let client = call.client.as_ref();

@@ -182,8 +182,8 @@ pub use self::statements::{Statement, StatementChange, StatementCharge, Statemen
 pub use self::targets::{Canary, CanaryResult, KpiTarget, TargetDay};
 pub use self::tasks::{
     Campaign, CampaignDryRun, CampaignPerson, CampaignRound, CreateTaskRequest, DeskCampaign,
-    DeskTask, DeskTasks, NextCall, OptOut, OptOutRequest, Task, TaskAttempt, TaskEdit, TaskLine,
-    TaskPage, TaskUpload, TasksImported,
+    DeskCampaignLead, DeskTask, DeskTasks, NextCall, OptOut, OptOutRequest, Task, TaskAttempt,
+    TaskEdit, TaskLine, TaskPage, TaskUpload, TasksImported,
 };
 pub use self::training::{NewTrainingCall, TrainingCall, TrainingTotals};
 pub use self::transcripts::{Transcript, TranscriptPage, TranscriptSegment};

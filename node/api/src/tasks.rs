@@ -383,6 +383,20 @@ pub struct DeskTasks {
     pub callers_first: u64,
     /// The current call's task, including while the agent's phone is ringing.
     pub task: Option<DeskTask>,
+    /// The lead that the current call was made to, also after a transfer.
+    pub lead: Option<DeskCampaignLead>,
+}
+
+/// A campaign's lead on the agent desktop.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct DeskCampaignLead {
+    /// The person's name.
+    pub name: Option<String>,
+    /// The client's own ID.
+    pub external_id: Option<String>,
+    /// Its non-empty columns: the campaign's `fields`, then the others in file order.
+    pub columns: Vec<super::DeskField>,
 }
 
 /// A campaign on the agent desktop.

@@ -262,6 +262,16 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         },
     ).since(1)
     .display_with(|campaign| words::optional(campaign.guide.as_ref())),
+    CampaignKey::text(
+        "pop",
+        "\"https://crm.example/leads/{external_id}\"",
+        "screen pop URL as in `[[queue]]`, which may also use any [lead column](../supervisors/lead-columns.md); defaults to the queue's, then the client's",
+        |_, campaign, text| {
+            campaign.pop = Some(super::workplace::page_url(text)?);
+            Ok(())
+        },
+    ).since(3)
+    .display_with(|campaign| words::optional(campaign.pop.as_ref())),
     CampaignKey::enumeration(
         "pace",
         "\"preview\"",

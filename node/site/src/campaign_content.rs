@@ -132,7 +132,7 @@ pub(super) const CONTENT: &[CampaignKey] = &[
     CampaignKey::texts(
         "fields",
         "[\"doctor\"]",
-        "call list columns or customer fields that become variables",
+        "lead columns or customer fields that become variables of flows and messages; agents see these columns first",
         |_, spec, texts| {
             spec.content.fields = variables(texts)?;
             Ok(())

@@ -16,6 +16,9 @@ use crate::naming::value_error;
 /// The built-in placeholders. They take precedence over variables of the call data.
 pub const NAMES: [&str; 6] = ["number", "call", "customer", "queue", "agent", "to"];
 
+/// The placeholders that every lead of a campaign has.
+pub const LEAD_NAMES: [&str; 2] = ["name", "external_id"];
+
 /// Says why a text is no such address.
 ///
 /// # Errors
@@ -56,7 +59,11 @@ pub(crate) fn check_placeholders(
         .iter()
         .copied()
         .filter(|name| *name != CALLER && !is_private(name));
-    let known: Vec<&str> = NAMES.into_iter().chain(attached).collect();
+    let known: Vec<&str> = NAMES
+        .into_iter()
+        .chain(LEAD_NAMES)
+        .chain(attached)
+        .collect();
     for url in urls {
         if let Some(name) = placeholders(&url.value)
             .flatten()
@@ -66,7 +73,10 @@ pub(crate) fn check_placeholders(
                 "screen pop URL \"{}\" has an unknown placeholder {{{name}}}",
                 url.value
             );
-            let next = format!("use one of {}", known.join(", "));
+            let next = format!(
+                "use one of {}, or list a lead column in its campaign's `fields`",
+                known.join(", ")
+            );
             return Err(value_error(what, next, &url.place));
         }
     }

@@ -1,6 +1,6 @@
 //! Who sees a campaign call, and where its outcome counts.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use strowger_core::call::{Cause, LegRole};
 use strowger_core::ids::{CallId, LegId};
 use strowger_core::state::command::Observation;
@@ -26,8 +26,12 @@ client = "zeta"
 
 /// Returns d1's campaign call, with the customer's leg and the agent's.
 async fn connect(bench: &Bench) -> (CallId, [LegId; 2]) {
-    let task = json!({"campaign": "heat-pump-check", "number": "+493012345600"});
-    let (status, _, text) = bench.ask("POST", "/v1/tasks", Some(&task)).await;
+    let task = json!({"campaign": "heat-pump-check", "number": "+493012345600", "list": "autumn"});
+    connect_to(bench, &task).await
+}
+
+pub(super) async fn connect_to(bench: &Bench, task: &Value) -> (CallId, [LegId; 2]) {
+    let (status, _, text) = bench.ask("POST", "/v1/tasks", Some(task)).await;
     assert_eq!(status, 200, "{text}");
     let next = json!({"id": "1", "type": "task_next", "agent": "d1"});
     let (_, begun, text) = bench.ask("POST", "/v1/commands", Some(&next)).await;
@@ -39,7 +43,7 @@ async fn connect(bench: &Bench) -> (CallId, [LegId; 2]) {
     (call, [customer, agent])
 }
 
-async fn hang_up<const N: usize>(bench: &Bench, call: CallId, legs: [LegId; N]) {
+pub(super) async fn hang_up<const N: usize>(bench: &Bench, call: CallId, legs: [LegId; N]) {
     let ends = legs.map(|leg| Observation::LegEnded {
         leg,
         sip_call_id: "x".to_owned(),
@@ -126,6 +130,7 @@ async fn the_outbound_report_is_scoped_and_agrees_with_the_statement() {
             "<dt>Dials</dt><dd>1<",
             "<dt>Conversions</dt><dd>1<",
             "Contact rate by hour",
+            "autumn",
             "heat-pump-check",
         ] {
             assert_eq!(html.contains(part), is_seen, "{scope} {part}: {html}");

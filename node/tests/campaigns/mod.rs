@@ -2,6 +2,7 @@
 //! no.
 
 mod attribution;
+mod lead_columns;
 
 use serde_json::{Value, json};
 

@@ -17,6 +17,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("CampaignRow.credit", 3),
     ("CampaignSpec.attempts_per_week", 3),
     ("CampaignSpec.has_default_delays", 3),
+    ("CampaignSpec.pop", 3),
     ("CampaignSpec.redial", 3),
     ("LegRow.is_unsent", 3),
     ("CampaignSpec.weight", 3),

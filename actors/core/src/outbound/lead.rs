@@ -93,7 +93,37 @@ pub fn recyclable_results() -> Vec<&'static str> {
     dialled.chain(closed).chain([SENT, DROPPED]).collect()
 }
 
+/// True if a variable names the column with this heading. Case, spaces and punctuation are ignored.
+pub fn is_heading(heading: &str, variable: &str) -> bool {
+    let fold = |text: &str| {
+        let kept = text
+            .chars()
+            .filter(|letter| *letter != ' ' && !letter.is_ascii_punctuation());
+        kept.collect::<String>().to_ascii_lowercase()
+    };
+    fold(heading) == fold(variable)
+}
+
 impl Lead {
+    /// The value of a column, `name` or `external_id`, on one line.
+    pub fn variable(&self, name: &str) -> Option<String> {
+        let exact = self.columns.iter().find(|(heading, _)| heading == name);
+        let column = exact.or_else(|| {
+            self.columns
+                .iter()
+                .find(|(heading, _)| is_heading(heading, name))
+        });
+        let value = match name {
+            "name" => &self.name,
+            "external_id" => &self.external_id,
+            _ => &column?.1,
+        };
+        let lines = value
+            .split(char::is_control)
+            .filter(|line| !line.is_empty());
+        Some(lines.collect::<Vec<_>>().join(" ")).filter(|value| !value.is_empty())
+    }
+
     /// The bytes of its texts.
     pub fn text_bytes(&self) -> usize {
         let cells = self.columns.iter().flat_map(|(name, value)| [name, value]);
@@ -158,7 +188,7 @@ impl Task {
             (_, Some(closure @ LeadClosure::FileStatus), _) | (None, Some(closure), _) => {
                 closure.as_str()
             }
-            (_, None, _) if self.is_last => DROPPED,
+            (_, None, _) if self.is_last && self.lead.list.is_some() => DROPPED,
             (Some(result), ..) => result.as_str(),
             (None, None, Some(MessageStatus::Failed)) => DialResult::Failed.as_str(),
             _ if self.state.is_open() => NEW,

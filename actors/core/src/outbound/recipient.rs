@@ -204,6 +204,18 @@ impl ContentSpec {
             &task.data,
             level,
         );
+        // `fields` may have grown since the import.
+        for name in self
+            .fields
+            .iter()
+            .filter(|name| !task.data.values.contains_key(*name))
+        {
+            let value = task
+                .lead
+                .variable(name)
+                .filter(|value| value.len() <= limits::TASK_VALUE_BYTES);
+            values.extend(value.map(|value| (name.clone(), value)));
+        }
         values.insert(TASK.to_owned(), task.id.to_string());
         if let Some(variant) = self.variant_of(task) {
             values.insert(VARIANT.to_owned(), variant.name.clone());

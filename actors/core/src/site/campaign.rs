@@ -113,6 +113,9 @@ pub struct CampaignSpec {
     pub caller_id: Option<String>,
     /// The script that agents see during the talk, by its name.
     pub guide: Option<String>,
+    /// Its screen pop URL; `None` = that of its queue or client.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub pop: Option<String>,
     /// How agents come to the calls.
     pub pace: DiallingMode,
     /// Its dialer settings.

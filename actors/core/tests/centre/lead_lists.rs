@@ -15,7 +15,9 @@ use strowger_core::state::command::{
 use crate::erasure;
 use crate::harness::{World, tenant};
 use crate::rows::Copy;
-use crate::tasks::{add, change, check_counts, customer, picks_up, task, wish, world_with};
+use crate::tasks::{
+    add, change, check_counts, choose, customer, picks_up, talked, task, wish, world_with,
+};
 
 fn world() -> World {
     world_with(|_, spec| (spec.attempts, spec.calls_per_customer) = (1, 10))
@@ -246,4 +248,14 @@ fn an_erasure_finds_a_lead_by_its_alternate_number() {
     erasure::goes_on(&mut world, id);
     erasure::is_unnamed(&world, &[b"Springfield", b"861062340001"]);
     assert_eq!(lists(&world)[0].lanes, []);
+}
+
+#[test]
+fn a_late_outcome_does_not_reopen_a_deleted_lead() {
+    let mut world = world();
+    import(&mut world, "monday", [lead("A", &[1])]);
+    let call = talked(&mut world);
+    manage(&mut world, 0, ListChange::Delete);
+    choose(&mut world, call, "later");
+    assert_eq!(check_counts(&world).remaining(), 0);
 }

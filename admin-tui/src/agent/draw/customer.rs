@@ -1,6 +1,7 @@
 //! The part of the screen that is about the customer: what to offer, the question for a missing field, open cases and
 //! purchases; and between calls the agent's own cases and leads, and why there is no next call for a campaign.
 
+use ratatui::style::Style;
 use strowger_api::{Case, ComputedValue, Desk, DeskRecord, DeskTask};
 
 use super::super::app::{App, Mode, lead_summary};
@@ -10,7 +11,7 @@ use super::super::keys::{self, AgentKeyAction};
 use super::super::talk::{case_label, open_cases};
 use super::super::words::Text;
 use super::{AgentTheme, Row, moment, rule};
-use crate::text::sanitise;
+use crate::text::{sanitise, width};
 
 /// Cases that digits can choose.
 const DIGITS: usize = 9;
@@ -124,7 +125,7 @@ fn lead(app: &App) -> Option<Row> {
 
 /// A text with its keys: behind it if there is room, else in the next line.
 fn told(text: String, keys: Vec<(char, String)>, columns: usize) -> Vec<Row> {
-    let wide = |text: &str| crate::text::width(&sanitise(text));
+    let wide = |text: &str| width(&sanitise(text));
     let used = keys.iter().map(|(_, word)| wide(word) + 2).sum::<usize>();
     if keys.is_empty() || wide(&text) + used <= columns {
         return vec![Row::Told(text, keys)];
@@ -221,6 +222,25 @@ pub(super) fn case_field(app: &App, typed: &str, look: AgentTheme) -> Row {
     let help = Text::Skips.say(app.language);
     let line = format!(" {title}: {}▏  ({help})", super::end(typed));
     Row::Line(line, look.strong())
+}
+
+/// The columns of a campaign's lead, as many per line as fit.
+pub(super) fn lead_columns(app: &App, columns: usize) -> Vec<Row> {
+    let mut lines: Vec<String> = Vec::new();
+    for field in app.desk.tasks.lead.iter().flat_map(|lead| &lead.columns) {
+        let value = field.value.lines().collect::<Vec<_>>().join(" ");
+        let text = sanitise(&format!("{}: {value}", field.title)).into_owned();
+        match lines.last_mut() {
+            Some(line) if width(line) + width(&text) + 3 < columns => {
+                line.extend(["   ", text.as_str()])
+            }
+            _ => lines.extend(super::folded(&text, columns.saturating_sub(1))),
+        }
+    }
+    lines
+        .iter()
+        .map(|line| Row::Line(format!(" {line}"), Style::new()))
+        .collect()
 }
 
 /// The newest things that belong to the customer: a line each, or with all fields.

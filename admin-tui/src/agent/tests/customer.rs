@@ -465,3 +465,16 @@ fn text_that_goes_on_after_a_talk_calls_nobody() {
     station.now += 400;
     assert_eq!(station.keys("g").len(), 1, "pressed once more");
 }
+
+#[test]
+fn a_leads_name_and_columns_are_shown_escaped() {
+    let mut desk = in_call("talking");
+    let columns = json!([{"title": "city", "value": "Reno\nNV"}, {"title": "plan", "value": "gold\u{1b}[2J"}]);
+    desk["tasks"] = json!({"lead": {"name": "Ann Lee", "columns": columns}});
+    let screen = Station::at(desk).screen(80, 24).join("\n");
+    assert!(
+        screen.contains("Ann Lee") && screen.contains("city: Reno NV   plan: gold"),
+        "{screen}"
+    );
+    assert!(!screen.contains('\u{1b}'));
+}

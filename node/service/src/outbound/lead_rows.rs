@@ -65,6 +65,7 @@ impl LeadParser<'_> {
             other_numbers: numbers.iter().skip(LEAD_NUMBERS).copied().collect(),
             ..details(input, line.id.as_deref(), headings)
         };
+        self.add_variables(&lead, &mut line.data);
         let minimal = api::TaskLine {
             customer: line.customer.clone().filter(|_| primary.is_none()),
             data: line
@@ -107,6 +108,19 @@ impl LeadParser<'_> {
     pub fn task(&self, mut line: api::TaskLine) -> Result<NewTask, String> {
         let (numbers, _) = self.numbers(non_blank(line.number.take()))?;
         self.check(self.build(line, numbers.first().copied())?)
+    }
+
+    /// Takes the campaign's missing variables from a lead's columns.
+    fn add_variables(&self, lead: &Lead, data: &mut Variables) {
+        let spec = self.site.campaign(self.campaign);
+        for name in spec
+            .into_iter()
+            .flat_map(|spec| spec.content.list_columns())
+        {
+            if let Some(value) = lead.variable(name) {
+                data.entry(name.to_owned()).or_insert(value);
+            }
+        }
     }
 
     /// The distinct valid numbers, and a warning. It is an error if all are invalid.

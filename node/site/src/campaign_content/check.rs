@@ -64,7 +64,7 @@ fn applicable(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorEr
         content.medium() == Some(Medium::Email),
     );
     let can_detect = content.creative.flow.is_some() || spec.pace == DiallingMode::Predictive;
-    let voice_keys = "flow trunk caller_id record script outcome retry redial attempts pause_s ring_s conversion";
+    let voice_keys = "flow trunk caller_id record script pop outcome retry redial attempts pause_s ring_s conversion";
     let rules = [
         (
             content.is_agentless(),
@@ -77,7 +77,7 @@ fn applicable(spec: &CampaignSpec, part: &Part<'_, '_>) -> Result<(), OperatorEr
         (!is_text, "text", "without `sms` or `email`"),
         (
             !content.is_agentless(),
-            "per_minute fields remind_s",
+            "per_minute remind_s",
             "without `flow`, `sms` or `email`",
         ),
         (

@@ -7,6 +7,7 @@ use crate::operations::event::Value;
 use crate::outbound::dial_result::DialResult;
 use crate::outbound::lead::LeadClosure;
 use crate::outbound::list::{LeadList, ListError, ListKey, ListSweep, RecycleFilter, SweepAction};
+use crate::outbound::recipient::EMAIL;
 use crate::outbound::task::{Task, TaskState, is_do_not_call, keys, read_task};
 use crate::ports::{Rows, Table};
 use crate::state::command::{LeadBatch, ListChange, ListExpiry, ListSettings, Rejection};
@@ -224,6 +225,12 @@ impl State {
         if task.is_attempted() || task.is_finished() || task.case.is_some() {
             task.lead = task.lead.without_details();
             task.lead.list = None;
+            if task.case.is_none() {
+                // Neither a late outcome nor a refund may reopen it.
+                task.is_last = true;
+                task.why.clear();
+                task.data.values.retain(|name, _| name == EMAIL);
+            }
             return self.write_task(rows, Some(before), task);
         }
         self.writer(rows)

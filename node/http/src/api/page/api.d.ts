@@ -241,6 +241,12 @@ export type DeskCampaign = {
   title: string;
 };
 
+export type DeskCampaignLead = {
+  columns: Array<DeskField>;
+  external_id: string | null;
+  name: string | null;
+};
+
 export type DeskCandidate = {
   id: string;
   name: string;
@@ -448,6 +454,7 @@ export type DeskTask = {
 export type DeskTasks = {
   callers_first: number;
   campaigns: Array<DeskCampaign>;
+  lead: DeskCampaignLead | null;
   task: DeskTask | null;
 };
 

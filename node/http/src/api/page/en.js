@@ -266,6 +266,7 @@ export default {
   hint_paused: 'You are not receiving queue calls.',
   hint_no_phone: 'Connect your desk phone, or use the softphone.',
   in_queue: 'Queue: {name}',
+  lead_columns: 'Lead details',
   call_data: 'Call data',
   data_ivr_path: 'IVR path',
   data_diverted_from: 'Forwarded from',

@@ -266,6 +266,7 @@ export default {
   hint_paused: '当前不会向您分配队列来电。',
   hint_no_phone: '请连接话机，或使用软电话。',
   in_queue: '队列：{name}',
+  lead_columns: '名单信息',
   call_data: '随路数据',
   data_ivr_path: 'IVR 轨迹',
   data_diverted_from: '呼转号码',

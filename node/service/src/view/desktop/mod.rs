@@ -3,6 +3,7 @@
 //! The customer's card needs the rows. They are read after the state is unlocked.
 
 pub(crate) mod agent_scripts;
+mod campaign_lead;
 pub(crate) mod card;
 pub(crate) mod current_customer;
 pub(crate) mod portal;
@@ -26,6 +27,8 @@ use strowger_core::ids::{
     AgentId, CallId, ClientName, CrmName, CustomerId, Extension, QueueName, RecordingId, TaskId,
 };
 use strowger_core::number::E164;
+use strowger_core::outbound::lead::Lead;
+use strowger_core::outbound::task::CallTask;
 use strowger_core::ports::RowsRead;
 use strowger_core::security::tenure::NameKind;
 use strowger_core::site::{OutcomeRule, QueueSpec, Site};
@@ -81,6 +84,8 @@ pub struct DeskLookups {
     has_cases: bool,
     /// The task for which the agent calls.
     task: Option<TaskId>,
+    /// The task for which the call was dialled, whoever has it now.
+    dialled_for: Option<CallTask>,
     /// Recordings on which supervisors have left a mark.
     reviewed: Vec<RecordingId>,
     /// The agent talks with a caller of a queue, who counts as answered. The length of that talk is not known yet.
@@ -125,6 +130,7 @@ pub fn desk(
         today: today(state, agent, now),
         has_cases: true,
         task: None,
+        dialled_for: None,
         reviewed: agent.workplace.reviewed.clone(),
         talks: agent_activity::is_on_queue_call(state, agent),
     };
@@ -138,6 +144,7 @@ pub fn desk(
         rest.client.clone_from(&call.client);
         rest.other = other(site, call, leg);
         rest.offer.clone_from(&call.summary.strategy);
+        rest.dialled_for.clone_from(&call.task);
         let queue = queue_of(agent, call);
         let mut shown = live_call(site, (call, leg), queue, now);
         name_parties(&mut shown, (state, site), call, leg);
@@ -147,6 +154,8 @@ pub fn desk(
         queue
     } else if let Some(last) = last {
         rest.customer.clone_from(&last.customer);
+        // The CDR is stored only after the state shows the wrap-up.
+        rest.dialled_for.clone_from(&last.task);
         rest.other.clone_from(&last.number);
         rest.may_meet = last.is_proven && last.number.parse::<E164>().is_ok();
         desk.call = Some(ended_call(last));
@@ -160,6 +169,7 @@ pub fn desk(
                 name_client(&mut desk, site, call.client.as_ref());
                 rest.began = call.started_at;
                 rest.offer.clone_from(&call.summary.strategy);
+                rest.dialled_for.clone_from(&call.task);
             }
             None => rest.ended = Some(last.call),
         }
@@ -776,7 +786,7 @@ pub fn retain_visible_queues(
     if let Some(wrap_up) = &mut desk.wrap_up {
         (wrap_up.outcome, wrap_up.note) = (None, None);
     }
-    (rest.ended, rest.customer) = (None, None);
+    (rest.ended, rest.customer, rest.dialled_for) = (None, None, None);
     (rest.number, rest.unknown, rest.may_meet) = (None, None, false);
 }
 
@@ -847,6 +857,7 @@ pub fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, rest: DeskLookup
         .as_ref()
         .map_or(rest.began, |record| record.started_at);
     let now = rest.today.0.from;
+    let dialled_for = rest.dialled_for.or_else(|| record.as_ref()?.task.clone());
     if desk.call.is_some() {
         let tenant = &rest.site.tenant;
         let same = rest
@@ -875,7 +886,10 @@ pub fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, rest: DeskLookup
     desk.unread_reviews = super::quality::unread(rows, &rest.site, &rest.scope, &agent);
     let own = customer.as_ref();
     let own = own.and_then(|id| rest.site.external_id(own_crm(desk, &rest.site), id));
-    fill_page(desk, own, &rest.other, mask);
+    let lead = dialled_for.and_then(|task| {
+        campaign_lead::add_to_desk(rows, desk, &rest.site, (&rest.scope, mask), &task)
+    });
+    fill_page(desk, own, lead.as_ref(), &rest.other, mask);
     let (wanted, source) = rest.today;
     let day = strowger_statistics::intervals(rows, vec![source], &wanted).unwrap_or_default();
     if let Some(day) = day.first() {
@@ -929,7 +943,13 @@ fn own_crm<'s>(desk: &api::Desk, site: &'s Site) -> Option<&'s CrmName> {
 
 /// Puts the values of the call into the address of the queue's page. The customer has the id of the company's own
 /// system.
-fn fill_page(desk: &mut api::Desk, customer: Option<&str>, other: &str, mask: &Mask) {
+fn fill_page(
+    desk: &mut api::Desk,
+    customer: Option<&str>,
+    lead: Option<&Lead>,
+    other: &str,
+    mask: &Mask,
+) {
     let (Some(address), Some(call)) = (&desk.pop, &desk.call) else {
         return;
     };
@@ -942,7 +962,9 @@ fn fill_page(desk: &mut api::Desk, customer: Option<&str>, other: &str, mask: &M
         "customer" => customer.map(str::to_owned),
         // Response masking cannot recognise call data inside a URL.
         _ if mask.hides_names() || mask.hides_content() => None,
-        _ => Some(mask.redact_text(call.call_data.get(name)?).into_owned()),
+        _ => lead
+            .and_then(|lead| lead.variable(name))
+            .or_else(|| Some(mask.redact_text(call.call_data.get(name)?).into_owned())),
     };
     desk.pop = Some(screen_pop_url::expand(address, value));
 }
@@ -964,7 +986,7 @@ mod tests {
                 }),
                 ..api::Desk::default()
             };
-            fill_page(&mut desk, None, "", &Mask::new(shows, None));
+            fill_page(&mut desk, None, None, "", &Mask::new(shows, None));
             desk.pop.expect("a URL")
         };
         assert_eq!(url(PrivacyLevel::Full, "Ann"), "https://crm.example/Ann");

@@ -51,6 +51,7 @@ const Callout = (tone, icon, body) => html`<div class="callout ${tone}">${Icon(i
 export function ScreenPop(desk, call) {
   const { card } = desk;
   const data = Object.entries(call.call_data ?? {});
+  const columns = desk.tasks.lead?.columns ?? [];
   const noted = card?.contacts.find(({ note }) => note);
   return html`
     <section id="card" class="panel">
@@ -66,6 +67,8 @@ export function ScreenPop(desk, call) {
       ${call.notes.map(({ agent, by, text }) => Callout('note', 'messages-square', Lines(text, displayName(desk, agent) ?? by)))}
       ${noted && Callout('note', 'messages-square', Lines(noted.note, joined(displayName(desk, noted.agent), moment(noted.at))))}
     </section>
+    ${columns.length > 0 && Panel('lead-columns', say('lead_columns'),
+      Facts(columns.map(({ title, value }) => [title.replaceAll('_', ' '), value])))}
     ${data.length > 0 && Panel('call-data', say('call_data'),
       Facts(data.map(([name, value]) => [BUILT_IN_DATA.includes(name) ? say(`data_${name}`) : name, value])))}
     ${CustomerPanels(desk)}`;

@@ -31,8 +31,8 @@ export function stageName(desk) {
 export const remoteNumber = (call) => (call.direction === 'out' ? call.to : call.from);
 
 /** @param {Desk} desk @returns {string} */
-export const partyName = ({ call, card }) =>
-  card?.customer?.name || call?.with || (call && remoteNumber(call)) || say('no_number');
+export const partyName = ({ call, card, tasks }) =>
+  tasks.lead?.name || card?.customer?.name || call?.with || (call && remoteNumber(call)) || say('no_number');
 
 /** Who is on the line, including a consulting colleague. @param {Desk} desk @returns {string} */
 export function headline(desk) {
