@@ -207,6 +207,11 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "maximum calls per customer per day, across all campaigns",
         |campaign| &mut campaign.calls_per_customer,
     ).since(1),
+    CampaignKey::manual(
+        "supervisor_limits",
+        "{calls_per_day = 150}",
+        "[limits that a supervisor has lowered](../supervisors/campaign-permissions.md#limits); the lower of an entry and its key applies",
+    ).since(3),
     CampaignKey::number(
         "open_max",
         "1000",
@@ -415,6 +420,7 @@ impl SiteReader<'_> {
             &mut part,
             &mut spec,
         )?;
+        super::campaign_limits::lower(&mut spec, &mut part)?;
         self.check_campaign_content(&mut spec, &part)?;
         self.complete_dialer(&mut spec, &part)?;
         let name = read_name(&mut part, "name")?;

@@ -7,6 +7,7 @@
 mod account;
 mod campaign;
 mod campaign_content;
+mod campaign_limits;
 mod carrier;
 mod carrier_cost;
 mod cases;

@@ -5,6 +5,9 @@ pub use strowger_platform::limits::*;
 /// Campaigns that a site may have; more are refused. The leader looks at all customers for one after the other.
 pub const CAMPAIGNS_MAX: usize = 200;
 
+/// Campaigns up to which a scoped supervisor may create more, so that one client cannot exhaust the site's limit.
+pub const SCOPED_CAMPAIGNS_MAX: usize = 20;
+
 /// Kinds of record in a site; more are refused.
 pub const KINDS_MAX: usize = 100;
 

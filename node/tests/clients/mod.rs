@@ -1,6 +1,7 @@
 //! An exchange whose agents serve two companies, and a token of one of them.
 
 mod billing;
+mod campaigns;
 mod edit_sequences;
 mod handovers;
 

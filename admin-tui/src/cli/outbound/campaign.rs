@@ -6,6 +6,7 @@ use strowger_api::{CampaignDryRun, CampaignPerson, ops};
 
 use crate::cli::Session;
 use crate::cli::listing::{self, GenericListArgs};
+use crate::cli::site::edit::{self, ObjectVerb};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 
@@ -54,6 +55,9 @@ pub enum CampaignVerb {
         /// Campaign name
         name: String,
     },
+    /// Changes the configuration.
+    #[command(flatten)]
+    Edit(ObjectVerb),
 }
 
 /// Runs a verb of campaigns.
@@ -66,6 +70,7 @@ pub fn run(session: &Session, verb: CampaignVerb) -> Result<Exit, Failure> {
             let campaign = session.client.call(ops::campaign_show(&name).json())?;
             show(session, campaign)
         }
+        CampaignVerb::Edit(verb) => edit::run_in(session, "campaign", verb),
         CampaignVerb::Try { name, limit } => trial(session, &name, limit.unwrap_or(NAMED)),
         CampaignVerb::Compliance { name, daily } => session.list(
             ops::campaign_compliance(&name).param("daily", daily),

@@ -1,6 +1,8 @@
 //! Authorisation of configuration changes. Edits and rollbacks are judged by their diff, key by key, before
 //! validation. Keys are allowlisted, so a new site key is admin-only until it is added here.
 
+mod campaign_limits;
+mod campaigns;
 mod catalogue;
 mod client_admin;
 mod scope;
@@ -19,7 +21,15 @@ use super::{Draft, Files, Objects, Values, document, identity, schema, strings};
 
 /// The sections delegated to supervisors: the keys for all of them, and those that need an unscoped token because
 /// they affect other queues.
-const DELEGATED: [(&str, &str, &str); 11] = [
+const DELEGATED: [(&str, &str, &str); 12] = [
+    (
+        "campaign",
+        "title client queue agents skills hours abroad local_hours from until consent pace weight script outcome wrap_s \
+         caller_id attempts pause_s retry redial ring_s preview_s abandon_message blend_below_percent blend_resume_percent \
+         abandon_max_percent calls_per_customer attempts_per_week calls_per_day lines per_minute flow sms email text \
+         subject footer fields remind_s questions quota quotas quota_flow amd amd_flow variants conversion",
+        "when open_max repeat_days",
+    ),
     (
         "agent",
         "name extension queues skills wrap_s auto_answer",
@@ -79,6 +89,8 @@ pub struct Editor {
     pub forwarded_outside: BTreeSet<Extension>,
     /// Agents that have a login.
     pub logins: BTreeSet<AgentId>,
+    /// The terms of names are recorded, so a reused campaign name cannot expose its predecessor's leads.
+    pub has_tenures: bool,
 }
 
 impl Editor {
@@ -88,6 +100,7 @@ impl Editor {
         let Some(active) = state.first_site() else {
             return editor;
         };
+        editor.has_tenures = state.has_level(3);
         let provisioned = state.phones.values().flat_map(|row| &row.spec.extensions);
         editor.registered = state
             .registrations
@@ -146,7 +159,10 @@ impl Editor {
         uploads: &Files,
     ) -> Result<(), OperatorError> {
         if self.is_admin {
-            return edits.iter().try_for_each(|edit| draft.apply(edit, uploads));
+            return edits.iter().try_for_each(|edit| {
+                draft.apply(edit, uploads)?;
+                campaign_limits::clear_lowered(draft, edit)
+            });
         }
         let scope = Scope::new(self, draft)?;
         for edit in edits {
@@ -155,7 +171,11 @@ impl Editor {
                 continue;
             }
             self.check_request(&scope, edit)?;
-            draft.apply(edit, uploads)?;
+            if edit.section == "campaign" {
+                campaign_limits::apply(&scope, draft, edit, uploads)?;
+            } else {
+                draft.apply(edit, uploads)?;
+            }
         }
         // A client's new extensions are subject to its spending limits.
         if let Some(client) = &self.client {
@@ -243,6 +263,10 @@ impl Editor {
             }
             let none = Objects::new();
             for (name, old, new) in differences(old.unwrap_or(&none), new.unwrap_or(&none)) {
+                if section == "campaign" {
+                    self.check_campaign(scope, (draft, &after), name, (old, new))?;
+                    continue;
+                }
                 let is_permitted = match (old, new) {
                     (None, Some(new)) => scope.can_create(section, name, new, &after),
                     (_, None) => scope.can_delete(section, name),

@@ -202,7 +202,21 @@ async fn attempt(
     let Json(mut change) = versions::submit(context, read, submission).await?;
     let known = warnings(&row.site);
     change.warnings.retain(|warning| !known.contains(warning));
+    let campaigns = request
+        .edits
+        .iter()
+        .filter(|edit| edit.section == "campaign");
+    let prefixes: Vec<String> = campaigns
+        .map(|edit| format!("campaign {} ", edit.name))
+        .collect();
+    let own: Vec<String> = change
+        .warnings
+        .extract_if(.., |warning| {
+            prefixes.iter().any(|prefix| warning.starts_with(prefix))
+        })
+        .collect();
     let Json(mut change) = redact(change, &row.site)?;
+    change.warnings.extend(own);
     change.warnings.extend(unskilled);
     Ok(Json(change))
 }

@@ -42,6 +42,9 @@ impl Editor {
                     |client| is_owned(client, section.name, &name, &values),
                 )
             {
+                if !self.is_admin {
+                    super::campaign_limits::show_effective(&mut values);
+                }
                 values.retain(|key, _| self.may_set(section.name, key));
                 objects.push(SiteObject { name, values });
             }
@@ -61,7 +64,12 @@ impl Editor {
             name: key.name.to_owned(),
             kind: key.kind.clone(),
             default: key.default.clone(),
-            choices: if is_delegated(section.name) {
+            choices: if section.name == "campaign" {
+                let names = scope
+                    .campaign_choices(key.name)
+                    .unwrap_or_else(|| key.choices());
+                names.into_iter().take(CHOICES_MAX).collect()
+            } else if is_delegated(section.name) {
                 choices(&scope, key)
             } else {
                 key.choices()

@@ -18,7 +18,7 @@ use crate::edit::{Draft, Values, string, strings};
 const SHORT_NUMBER_DIGITS: usize = 4;
 
 pub(super) struct Scope<'e> {
-    editor: &'e Editor,
+    pub(super) editor: &'e Editor,
     pub(super) site: Arc<Site>,
     pub(super) objects: Snapshot,
     /// The agents of each extension.
@@ -108,6 +108,11 @@ impl<'e> Scope<'e> {
                 .stations
                 .get(name)
                 .is_some_and(|agents| agents.iter().all(|id| self.owns("agent", id.as_str()))),
+            "campaign" => self
+                .objects
+                .get(section)
+                .and_then(|all| all.get(name))
+                .is_some_and(|values| self.owns_campaign(values)),
             "mailbox" => self.owns("queue", name) || self.owns("extension", name),
             "number" => site
                 .numbers
@@ -286,6 +291,7 @@ impl<'e> Scope<'e> {
 
 fn uses_hours(key: &str, value: &Value, hours: &str) -> bool {
     match value {
+        Value::Object(_) if key == "abroad" => strings(Some(value)).contains(&hours),
         Value::Array(items) => items.iter().any(|item| uses_hours(key, item, hours)),
         Value::Object(table) => table
             .iter()

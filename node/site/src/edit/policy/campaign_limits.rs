@@ -1,0 +1,176 @@
+//! Keeps delegated campaigns within the administrator's limits.
+//!
+//! Invariant: no sequence of a supervisor's changes loosens what a new campaign inherits from its peers.
+
+use serde_json::Value;
+use strowger_api::{EditOp, SiteEdit};
+use strowger_platform::fault::OperatorError;
+
+use super::forbidden;
+use super::scope::Scope;
+use crate::campaign_limits::{CampaignLimit, LIMITS, LOWERED};
+use crate::edit::{Draft, Files, Values, document, schema};
+
+/// What a campaign inherits besides [`LIMITS`].
+const INHERITED: [&str; 3] = ["trunk", "record", "message_cost"];
+
+/// The administrator's keys that [`check`] covers.
+pub(super) fn keys() -> impl Iterator<Item = &'static str> {
+    LIMITS.iter().map(|limit| limit.key).chain(INHERITED)
+}
+
+/// Applies a supervisor's edit: limits go to `supervisor_limits`, and a new campaign gets those of its peers.
+pub(super) fn apply(
+    scope: &Scope<'_>,
+    draft: &mut Draft,
+    edit: &SiteEdit,
+    uploads: &Files,
+) -> Result<(), OperatorError> {
+    let section = schema::section("campaign")?;
+    for (key, value) in edit
+        .values
+        .iter()
+        .filter(|(key, _)| CampaignLimit::find(key).is_some())
+    {
+        // A type error should name the key as the supervisor wrote it.
+        section.key(key)?.0.coerce(None, value)?;
+    }
+    let values = edit.values.iter().map(|(key, value)| {
+        let path =
+            CampaignLimit::find(key).map_or_else(|| key.clone(), |_| format!("{LOWERED}.{key}"));
+        (path, value.clone())
+    });
+    draft.apply(
+        &SiteEdit {
+            values: values.collect(),
+            ..edit.clone()
+        },
+        uploads,
+    )?;
+    if edit.op == EditOp::Delete {
+        return Ok(());
+    }
+    let index = draft.isolate(section, &edit.name)?;
+    let table = draft.table(section, index)?;
+    // The default depends on `pace`, which must not turn it off.
+    let old = scope.site.campaign(&edit.name.as_str().into());
+    if !table.contains_key("local_hours")
+        && old.is_none_or(|old| old.dialer.local_hours && edit.values.contains_key("pace"))
+    {
+        document::set(table, "local_hours", &Value::Bool(true));
+    }
+    if edit.op == EditOp::Create {
+        let values = document::values(table);
+        for (key, value) in inherited(&scope.peers(&scope.objects, &values), &values) {
+            document::set(table, &key, &value);
+        }
+    }
+    Ok(())
+}
+
+/// An administrator's edit of a limit replaces the supervisor's value too.
+pub(super) fn clear_lowered(draft: &mut Draft, edit: &SiteEdit) -> Result<(), OperatorError> {
+    if edit.section == "campaign" && edit.op == EditOp::Update {
+        let section = schema::section("campaign")?;
+        let index = draft.isolate(section, &edit.name)?;
+        let table = draft.table(section, index)?;
+        if let Some(Value::Object(mut lowered)) = table.get(LOWERED).map(document::to_json) {
+            lowered.retain(|key, _| !edit.values.contains_key(key));
+            let value = if lowered.is_empty() {
+                Value::Null
+            } else {
+                lowered.into()
+            };
+            document::set(table, LOWERED, &value);
+        }
+    }
+    Ok(())
+}
+
+/// Shows a supervisor the limits in effect.
+pub(super) fn show_effective(values: &mut Values) {
+    for limit in &LIMITS {
+        if let Some(value) = lowered(values, limit).filter(|value| *value <= ceiling(values, limit))
+        {
+            values.insert(limit.key.to_owned(), value.into());
+        }
+    }
+}
+
+/// Checks a new or changed campaign. `old` is the former campaign, or what a new one inherits.
+pub(super) fn check(
+    name: &str,
+    old: &Values,
+    new: &Values,
+    tenant_weekly_cap: Option<u32>,
+) -> Result<(), OperatorError> {
+    if let Some(key) = keys().find(|key| old.get(*key) != new.get(*key)) {
+        return Err(forbidden(&format!(
+            "change the administrator's `{key}` of campaign {name}"
+        )));
+    }
+    for limit in &LIMITS {
+        let tenant_cap = tenant_weekly_cap.filter(|_| limit.key == "attempts_per_week");
+        let most = ceiling(new, limit).min(tenant_cap.map_or(u64::MAX, u64::from));
+        if lowered(new, limit) > Some(most) && lowered(new, limit) != lowered(old, limit) {
+            return Err(forbidden(&format!(
+                "raise `{}` of campaign {name} above the administrator's limit of {most}",
+                limit.key
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// The administrator's settings that a campaign of this kind takes from its peers.
+pub(super) fn inherited(peers: &[&Values], campaign: &Values) -> Values {
+    let is_text = |values: &Values| values.contains_key("sms") || values.contains_key("email");
+    let mut result = Values::new();
+    for limit in LIMITS
+        .iter()
+        .filter(|limit| limit.applies(campaign.contains_key("flow"), is_text(campaign)))
+    {
+        let strictest = peers.iter().map(|peer| ceiling(peer, limit)).min();
+        if let Some(value) = strictest.filter(|value| *value < limit.default_value()) {
+            result.insert(limit.key.to_owned(), value.into());
+        }
+    }
+    let same_channel = peers.iter().filter(|peer| {
+        ["sms", "email"]
+            .iter()
+            .all(|key| peer.get(*key) == campaign.get(*key))
+    });
+    for key in INHERITED {
+        let values: Vec<Option<&Value>> = same_channel.clone().map(|peer| peer.get(key)).collect();
+        let first = values.first().copied().flatten();
+        let value = match key {
+            "message_cost" => values
+                .iter()
+                .flatten()
+                .copied()
+                .max_by(|one, other| amount(one).total_cmp(&amount(other))),
+            "trunk" => first.filter(|_| values.iter().all(Option::is_some)),
+            _ => first.filter(|_| values.iter().all(|value| *value == first)),
+        };
+        result.extend(value.map(|value| (key.to_owned(), value.clone())));
+    }
+    result
+}
+
+fn amount(value: &Value) -> f64 {
+    value
+        .as_str()
+        .and_then(|text| text.parse().ok())
+        .unwrap_or(0.0)
+}
+
+fn ceiling(values: &Values, limit: &CampaignLimit) -> u64 {
+    values
+        .get(limit.key)
+        .and_then(Value::as_u64)
+        .unwrap_or_else(|| limit.default_value())
+}
+
+fn lowered(values: &Values, limit: &CampaignLimit) -> Option<u64> {
+    values.get(LOWERED)?.get(limit.key)?.as_u64()
+}

@@ -1,0 +1,343 @@
+//! Delegated campaigns: who owns one, and which queues, agents, numbers, flows and accounts it may use.
+
+use serde_json::Value;
+use strowger_core::ids::{ClientName, QueueName};
+use strowger_dialplan::directory::Directory;
+use strowger_dialplan::numbering::{Subscriber, strip_separators};
+use strowger_platform::fault::OperatorError;
+
+use super::campaign_limits::{self, inherited};
+use super::scope::Scope;
+use super::{Editor, Snapshot, differences, forbidden};
+use crate::campaign_limits::LOWERED;
+use crate::edit::{Draft, Values, string, strings};
+use crate::limits::SCOPED_CAMPAIGNS_MAX;
+
+/// They decide how much of the agents' time a campaign takes.
+const STAFFING: [&str; 6] = [
+    "agents",
+    "skills",
+    "pace",
+    "weight",
+    "blend_below_percent",
+    "blend_resume_percent",
+];
+const FLOW_KEYS: [&str; 3] = ["flow", "quota_flow", "amd_flow"];
+
+impl Editor {
+    /// Checks the diff of one campaign.
+    pub(super) fn check_campaign(
+        &self,
+        scope: &Scope<'_>,
+        (draft, after): (&Draft, &Snapshot),
+        name: &str,
+        (old, new): (Option<&Values>, Option<&Values>),
+    ) -> Result<(), OperatorError> {
+        if !self.has_tenures {
+            return Err(forbidden(
+                "change campaigns before all nodes are upgraded to feature level 3",
+            ));
+        }
+        if old.is_some_and(|old| !scope.owns_campaign(old)) {
+            return Err(forbidden("change this campaign"));
+        }
+        if let Some(new) = new {
+            scope.check_placement(after, old, new)?;
+            let base = old
+                .cloned()
+                .unwrap_or_else(|| inherited(&scope.peers(&scope.objects, new), new));
+            campaign_limits::check(name, &base, new, scope.site.records.attempts_per_week)?;
+            scope.check_references(name, &base, new)?;
+        }
+        if let Some(old) = old {
+            scope.check_succession(after, name, old)?;
+        }
+        let unchecked = |values: &Values| {
+            let mut values = values.clone();
+            for key in campaign_limits::keys().chain([LOWERED, "hours"]) {
+                values.remove(key);
+            }
+            values
+        };
+        self.check_keys(
+            scope,
+            draft,
+            ("campaign", name),
+            (old.map(unchecked).as_ref(), new.map(unchecked).as_ref()),
+        )
+    }
+}
+
+impl Scope<'_> {
+    /// A queue's supervisor does not own the campaign of another client that the queue only staffs.
+    pub(super) fn owns_campaign(&self, campaign: &Values) -> bool {
+        let client = self.client_of(campaign);
+        match &self.editor.client {
+            Some(own) => client == Some(own.as_str()),
+            None => {
+                self.editor.queues.is_none()
+                    || self.owns_queue_of(campaign)
+                        && self
+                            .queue_client(campaign)
+                            .is_none_or(|own| Some(own) == client)
+            }
+        }
+    }
+
+    /// The campaigns of the same client or, without a client, those in scope that have none.
+    pub(super) fn peers<'s>(&self, site: &'s Snapshot, campaign: &Values) -> Vec<&'s Values> {
+        let client = self.client_of(campaign);
+        let is_peer = |other: &&Values| {
+            self.client_of(other) == client && (client.is_some() || self.owns_campaign(other))
+        };
+        campaigns(site).filter(is_peer).collect()
+    }
+
+    /// Suggested values of a key; `None` if it refers to nothing.
+    pub(super) fn campaign_choices(&self, key: &str) -> Option<Vec<String>> {
+        let site = &self.site;
+        let (section, mut names): (&str, Vec<String>) = match key {
+            "queue" => (key, site.queues.keys().map(ToString::to_string).collect()),
+            "hours" => (key, site.hours.keys().map(ToString::to_string).collect()),
+            "caller_id" => ("number", site.numbers.keys().cloned().collect()),
+            "script" => (key, site.workplace.guides.keys().cloned().collect()),
+            _ => return None,
+        };
+        let own: Vec<&Values> = campaigns(&self.objects)
+            .filter(|one| self.owns_campaign(one))
+            .collect();
+        names.retain(|name| match key {
+            "script" => self.editor.queues.as_ref().is_none_or(|queues| {
+                queues
+                    .iter()
+                    .any(|queue| site.can_use_script(site.client_of_queue(queue), name))
+            }),
+            _ => {
+                self.owns(section, name)
+                    || key != "queue"
+                        && own
+                            .iter()
+                            .any(|one| string(one, key) == Some(name.as_str()))
+            }
+        });
+        Some(names)
+    }
+
+    /// Checks who pays for a campaign, and whose agents it uses.
+    fn check_placement(
+        &self,
+        after: &Snapshot,
+        old: Option<&Values>,
+        new: &Values,
+    ) -> Result<(), OperatorError> {
+        let is_changed = |key: &str| old.and_then(|old| old.get(key)) != new.get(key);
+        let (client, is_scoped) = (self.client_of(new), self.editor.queues.is_some());
+        let is_placed = old.is_none() || is_changed("queue");
+        if is_scoped && !self.owns_queue_of(new) {
+            if is_placed {
+                return Err(forbidden("run a campaign unless its `queue` is in scope"));
+            }
+            if let Some(key) = STAFFING.into_iter().find(|key| is_changed(key)) {
+                return Err(forbidden(&format!(
+                    "change `{key}` of a campaign whose agents are out of scope"
+                )));
+            }
+        }
+        if let Some(old) = old {
+            let is_other_channel = is_changed("sms")
+                || is_changed("email")
+                || old.contains_key("flow") != new.contains_key("flow");
+            if self.client_of(old) != client || is_other_channel {
+                return Err(forbidden(
+                    "change a campaign's client or channel: add another campaign",
+                ));
+            }
+        }
+        let payers = self.payers(&self.objects, new);
+        if is_placed && (is_scoped || self.queue_client(new).is_some()) && !payers.contains(&client)
+        {
+            let wanted = payers.first().copied().flatten().unwrap_or("unset");
+            return Err(forbidden(&format!(
+                "run a campaign on this queue unless its `client` is {wanted}"
+            )));
+        }
+        if is_scoped
+            && old.is_none()
+            && campaigns(after)
+                .filter(|one| self.owns_campaign(one))
+                .count()
+                > SCOPED_CAMPAIGNS_MAX
+        {
+            return Err(forbidden(&format!(
+                "have more than {SCOPED_CAMPAIGNS_MAX} campaigns"
+            )));
+        }
+        let weight = |values: &Values| values.get("weight").and_then(Value::as_u64).unwrap_or(1);
+        let granted = old.filter(|_| !is_placed).map_or(1, weight);
+        if weight(new) > granted && self.shares_agents(new) {
+            return Err(forbidden(
+                "raise `weight` of a campaign whose agents also work for one that is out of scope",
+            ));
+        }
+        Ok(())
+    }
+
+    fn check_references(
+        &self,
+        name: &str,
+        old: &Values,
+        new: &Values,
+    ) -> Result<(), OperatorError> {
+        let peers = self.peers(&self.objects, new);
+        let client = self.client_of(new);
+        for (key, before, value) in differences(old, new) {
+            if key == "local_hours" && value != Some(&Value::Bool(true)) {
+                return Err(forbidden(&format!(
+                    "turn off `local_hours` of campaign {name}"
+                )));
+            }
+            let known = references(key, before);
+            for value in references(key, value)
+                .into_iter()
+                .filter(|value| !known.contains(value))
+            {
+                let is_used = |keys: &[&str]| {
+                    peers.iter().any(|peer| {
+                        keys.iter()
+                            .any(|key| references(key, peer.get(*key)).contains(&value))
+                    })
+                };
+                let is_permitted = match key {
+                    "agents" => self.owns("agent", value),
+                    "hours" | "abroad" => {
+                        is_used(&["hours", "abroad"]) || !self.is_foreign_schedule(client, value)
+                    }
+                    "caller_id" => is_used(&[key]) || self.can_present(client, value),
+                    "sms" | "email" => {
+                        let mut accounts = self.site.accounts.iter();
+                        is_used(&[key])
+                            || accounts.any(|(id, spec)| {
+                                id.medium().as_str() == key
+                                    && id.name() == value
+                                    && self.owns("queue", spec.queue.as_str())
+                            })
+                    }
+                    _ if key == "variants" || FLOW_KEYS.contains(&key) => {
+                        is_used(&FLOW_KEYS) || is_used(&["variants"]) || self.owns("flow", value)
+                    }
+                    _ => true,
+                };
+                if !is_permitted {
+                    return Err(forbidden(&format!(
+                        "use {value:?} in `{key}` of campaign {name}: it is unknown or out of scope"
+                    )));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// A campaign may go or move only if its successor would still get the administrator's settings.
+    fn check_succession(
+        &self,
+        after: &Snapshot,
+        name: &str,
+        old: &Values,
+    ) -> Result<(), OperatorError> {
+        let [before, remaining] =
+            [&self.objects, after].map(|site| inherited(&self.peers(site, old), old));
+        let lost = differences(&before, &remaining).find_map(|(key, value, _)| value.map(|_| key));
+        let frees_queue = self.editor.queues.is_some()
+            && self.payers(after, old).contains(&None)
+            && !self.payers(&self.objects, old).contains(&None);
+        match lost.or(frees_queue.then_some("client")) {
+            Some(key) => Err(forbidden(&format!(
+                "remove or move campaign {name}, the last with the administrator's `{key}`: pause it, or add its successor first"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// The clients for which a campaign's queue may dial: its own, or else those of its campaigns.
+    fn payers<'s>(&'s self, site: &'s Snapshot, campaign: &Values) -> Vec<Option<&'s str>> {
+        let neighbours =
+            campaigns(site).filter(|other| other.get("queue") == campaign.get("queue"));
+        let clients: Vec<_> = neighbours.map(|other| self.client_of(other)).collect();
+        match self.queue_client(campaign) {
+            None if !clients.is_empty() => clients,
+            own => vec![own],
+        }
+    }
+
+    fn shares_agents(&self, campaign: &Values) -> bool {
+        let (named, queue) = (
+            strings(campaign.get("agents")),
+            string(campaign, "queue").map(QueueName::from),
+        );
+        self.site.agents.iter().any(|(id, agent)| {
+            let is_member = named.contains(&id.as_str())
+                || queue
+                    .as_ref()
+                    .is_some_and(|queue| agent.queues.contains(queue));
+            is_member
+                && self
+                    .site
+                    .campaigns_of(id)
+                    .iter()
+                    .any(|(other, _)| !self.owns("campaign", other.as_str()))
+        })
+    }
+
+    /// True for the opening hours of only other clients' numbers. Sharing them would stop those clients from editing them.
+    fn is_foreign_schedule(&self, client: Option<&str>, hours: &str) -> bool {
+        let numbers = self.objects.get("number").into_iter().flatten();
+        let mut owners = numbers
+            .filter(|(_, values)| string(values, "hours") == Some(hours))
+            .map(|(number, _)| self.site.client_of_number(number))
+            .peekable();
+        !self.owns("hours", hours)
+            && owners.peek().is_some()
+            && owners.all(|owner| owner.is_some_and(|owner| Some(owner.as_str()) != client))
+    }
+
+    fn can_present(&self, client: Option<&str>, caller_id: &str) -> bool {
+        let written = Subscriber::without_context(strip_separators(caller_id).unwrap_or_default());
+        let number = Directory::from_site(&self.site).resolve(&self.site, &written);
+        match self.site.client_of_number(&number) {
+            Some(owner) => Some(owner.as_str()) == client,
+            None => self.owns("number", &number),
+        }
+    }
+
+    fn owns_queue_of(&self, campaign: &Values) -> bool {
+        string(campaign, "queue").is_some_and(|queue| self.owns("queue", queue))
+    }
+
+    fn client_of<'s>(&'s self, campaign: &'s Values) -> Option<&'s str> {
+        string(campaign, "client").or_else(|| self.queue_client(campaign))
+    }
+
+    fn queue_client(&self, campaign: &Values) -> Option<&str> {
+        self.site
+            .client_of_queue(&string(campaign, "queue")?.into())
+            .map(ClientName::as_str)
+    }
+}
+
+fn campaigns(site: &Snapshot) -> impl Iterator<Item = &Values> {
+    site.get("campaign")
+        .into_iter()
+        .flatten()
+        .map(|(_, values)| values)
+}
+
+/// The names in a value; for `variants`, those of their flows.
+fn references<'v>(key: &str, value: Option<&'v Value>) -> Vec<&'v str> {
+    match value {
+        Some(Value::Array(variants)) if key == "variants" => variants
+            .iter()
+            .filter_map(|variant| variant.get("flow")?.as_str())
+            .collect(),
+        _ => strings(value),
+    }
+}

@@ -1,0 +1,149 @@
+//! Campaigns that supervisors and client administrators manage.
+
+use serde_json::{Map, Value, json};
+
+use crate::Bench;
+
+const MORE: &str = r#"[[hours]]
+name = "calls"
+mon = "09:00-17:00"
+[[trunk]]
+name = "out"
+destinations = ["sip:127.0.0.50:5070"]
+sources = ["127.0.0.50/32"]
+auth = "ip"
+qualify_s = 0
+[[route]]
+prefix = "0"
+trunk = "out"
+[[flow]]
+name = "zeta-flow"
+steps = [{go = "queue:zeta-sales"}]
+[[campaign]]
+name = "strict"
+queue = "main"
+hours = "calls"
+trunk = "out"
+abandon_max_percent = 2
+calls_per_day = 50
+[[campaign]]
+name = "theirs"
+queue = "zeta-sales"
+hours = "calls"
+"#;
+
+/// An edit, and a part of its error; none if it succeeds.
+const EDITS: &str = "
+create new queue=zeta-sales | `queue` is in scope
+create new queue= | `queue` is in scope
+create new client=zeta | `client` is acme
+create new agents=zelda | `agents`
+create new agents=zorro | `agents`
+create new caller_id=994-499-449 | `caller_id`
+create new flow=zeta-flow | `flow`
+create new variants=[{name='a'},{name='b',flow='zeta-flow'}] | `variants`
+create new sms=other text=Hi | `sms`
+create new trunk=out | `trunk`
+create new when=true | `when`
+create new weight=9 | `weight`
+create new local_hours=false | `local_hours`
+create new abandon_max_percent=3 | limit of 2
+create new calls_per_customer=3 | limit of 2
+create new calls_per_day=0 | use 1 to
+create new supervisor_limits.calls_per_day=99 | `supervisor_limits`
+update theirs attempts=1 | may not change
+delete theirs | may not change
+update strict calls_per_day=51 | limit of 50
+update strict queue=zeta-sales | `queue` is in scope
+delete strict | the last with
+create new pace=predictive caller_id=4008 abandon_max_percent=1 attempts=5 |
+update new abandon_max_percent=2 calls_per_day= pace=preview |
+delete strict |
+update new calls_per_day=51 | limit of 50
+delete new | the last with
+create brief calls_per_day=5 |
+delete brief |";
+
+/// Sends `OP NAME KEY=VALUE…`.
+async fn edit(bench: &Bench, token: &str, line: &str) -> (u16, String) {
+    let mut words = line.split_whitespace();
+    let (op, name) = (words.next(), words.next());
+    let required = ["queue=main", "hours=calls"]
+        .into_iter()
+        .filter(|_| op == Some("create"));
+    let pairs = required
+        .chain(words)
+        .filter_map(|word| word.split_once('='));
+    let values: Map<String, Value> = pairs
+        .map(|(key, value)| (key.to_owned(), value.into()))
+        .collect();
+    let body =
+        json!({"edits": [{"op": op, "section": "campaign", "name": name, "values": values}]});
+    let (status, _, text) = bench
+        .ask_as(Some(token), "POST", "/v1/site/edits", Some(&body))
+        .await;
+    (status, text)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_delegated_campaign_stays_within_scope_and_limits() {
+    for scope in [
+        json!({"role": "admin", "client": "acme"}),
+        json!({"role": "supervisor", "queues": ["main"]}),
+    ] {
+        let bench = Bench::for_two(MORE, &[]).await;
+        let token = bench.token(scope).await;
+        for (line, error) in EDITS.lines().filter_map(|line| line.split_once('|')) {
+            let (status, text) = edit(&bench, &token, line).await;
+            assert!(
+                (status == 200) == error.is_empty() && text.contains(error.trim()),
+                "{line}: {text}"
+            );
+        }
+        let site = bench.context.site().expect("applied");
+        let new = site.campaign(&"new".into()).expect("created");
+        assert_eq!(
+            (
+                new.dialer.abandon_max_percent,
+                new.calls_per_day,
+                new.attempts
+            ),
+            (2, Some(50), 5)
+        );
+        assert!(new.dialer.local_hours);
+        assert_eq!(new.trunk, Some("out".into()));
+
+        let rollback = async || {
+            bench
+                .status(&token, "POST", "/v1/site/rollback", &json!({}))
+                .await
+                .0
+        };
+        assert_eq!(rollback().await, 200);
+        assert_eq!(bench.get("/v1/campaigns/brief").await["calls_per_day"], 5);
+        assert_eq!(
+            edit(&bench, &bench.token, "update brief calls_per_day=10")
+                .await
+                .0,
+            200
+        );
+        assert_eq!(rollback().await, 403, "it would restore a higher limit");
+        assert_eq!(bench.get("/v1/campaigns/brief").await["calls_per_day"], 10);
+        bench.context.stop.cancel();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reused_name_does_not_inherit_another_clients_leads() {
+    let bench = Bench::for_two(MORE, &[]).await;
+    let lead = json!({"campaign": "theirs", "number": "+493012345600", "list": "secret"});
+    let (status, _, text) = bench.ask("POST", "/v1/tasks", Some(&lead)).await;
+    assert_eq!(status, 200, "{text}");
+    assert_eq!(edit(&bench, &bench.token, "delete theirs").await.0, 200);
+    let token = bench
+        .token(json!({"role": "admin", "client": "acme"}))
+        .await;
+    let (_, text) = edit(&bench, &token, "create theirs").await;
+    assert!(text.contains("SW0490"), "{text}");
+    bench.context.stop.cancel();
+}
