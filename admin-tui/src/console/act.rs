@@ -244,6 +244,7 @@ impl App {
             TargetKind::Review => Plan::Link(target.id.clone()),
             TargetKind::Case => self.plan_for_case(verb, target),
             TargetKind::Campaign => self.plan_for_campaign(verb, target),
+            TargetKind::LeadList => self.plan_for_lead_list(verb, target),
             TargetKind::Task if verb == Verb::Drop => self.plan_drop_task(target),
             TargetKind::Task if verb == Verb::Date => {
                 self.plan_reschedule(target, CustomerAction::TaskTime(target.id.clone()))

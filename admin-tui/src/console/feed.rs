@@ -101,6 +101,14 @@ fn fetch(client: &Client, ask: &FetchRequest) -> Result<TopicResponse, Failure> 
             TopicResponse::Causes(CaseCauses { kinds, products })
         }
         Topic::Campaigns => TopicResponse::Campaigns(client.get(path)?),
+        Topic::LeadLists => TopicResponse::LeadLists(match client.get(path) {
+            // Below feature level 3 there are no lists.
+            Err(Failure::Answered {
+                status: Some(404 | 409),
+                ..
+            }) => Vec::new(),
+            lists => lists?,
+        }),
         Topic::Tasks => TopicResponse::Tasks(PathResponse::new(path, client.get(path)?)),
         Topic::Task => TopicResponse::Task(client.get(path)?),
         Topic::Trial => {

@@ -84,7 +84,9 @@ impl Form {
             for (key, original) in entries {
                 let original = original.trim_start_matches(SITE_SPOKEN).trim().to_owned();
                 let is_suggested = object.is_none()
-                    && [SCHEDULE, "extension", "queues", "otherwise"].contains(&key.as_str());
+                    && ([SCHEDULE, "extension", "queue", "queues", "otherwise"]
+                        .contains(&key.as_str())
+                        || layout.section == "campaign" && key == "hours");
                 let text = info
                     .choices
                     .first()

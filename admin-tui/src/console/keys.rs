@@ -259,6 +259,8 @@ pub static BINDINGS: &[Binding] = bindings![
     "p" [Char('p')] "pause campaign" "campaign: pause" [Campaign] Do(Verb::Halt);
     "r" [Char('r')] "resume" "campaign: resume" [Campaign] Do(Verb::Resume);
     "w" [Char('w')] "dry run" "campaign: preview who would be called" [Campaign] Do(Verb::DryRun);
+    "p" [Char('p')] "pause list" "lead list: pause" [TargetKind::LeadList] Do(Verb::Halt);
+    "r" [Char('r')] "resume" "lead list: resume" [TargetKind::LeadList] Do(Verb::Resume);
     "x" [Char('x')] "remove" "task: remove from the call list" [Task] Do(Verb::Drop);
     "h" [Char('h')] "play" "completed call: play the recording" [Talk] Do(Verb::Hear);
     "m" [Char('m')] "score" "completed call: score the recording" [Talk] Do(Verb::Mark);
@@ -279,7 +281,7 @@ pub static BINDINGS: &[Binding] = bindings![
     "o" [Char('o')] "force open" "business hours: open temporarily" [Hours] Do(Verb::Open);
     "c" [Char('c')] "force closed" "business hours: close temporarily" [Hours] Do(Verb::Close);
     "r" [Char('r')] "clear override" "business hours: clear the override" [Hours] Do(Verb::Follow);
-    "E" [Char('E')] "edit" "edit the settings of the selected row" [Agent, TargetKind::Queue, Hours, Phone, TargetKind::Mailbox] Do(Verb::Edit);
+    "E" [Char('E')] "edit" "edit the settings of the selected row" [Agent, TargetKind::Queue, Hours, Phone, TargetKind::Mailbox, Campaign] Do(Verb::Edit);
     "u" [Char('u')] "undo" "undo the last action" [] ConsoleKeyAction::Undo;
     ":" [Char(':')] "go to" "find a view or command by name" [] ConsoleKeyAction::Command;
     "?" [Char('?')] "keys" "this help" [] ConsoleKeyAction::Help;

@@ -82,6 +82,8 @@ pub enum Topic {
     Causes,
     /// Campaigns.
     Campaigns,
+    /// The lead lists of a campaign.
+    LeadLists,
     /// Tasks of a campaign.
     Tasks,
     /// One task with its calls.
@@ -139,6 +141,7 @@ impl Topic {
             | Self::Hours
             | Self::Customers
             | Self::Campaigns
+            | Self::LeadLists
             // The next part is asked for, until there is none.
             | Self::Trial => Freshness::Live,
             Self::Card
@@ -305,6 +308,8 @@ pub enum TopicResponse {
     Causes(CaseCauses),
     /// To [`Topic::Campaigns`].
     Campaigns(Vec<Campaign>),
+    /// To [`Topic::LeadLists`].
+    LeadLists(Vec<api::LeadList>),
     /// To [`Topic::Tasks`].
     Tasks(PathResponse<TaskPage>),
     /// To [`Topic::Task`].
@@ -363,6 +368,7 @@ impl TopicResponse {
             Self::CaseKinds(_) => Topic::CaseKinds,
             Self::Causes(_) => Topic::Causes,
             Self::Campaigns(_) => Topic::Campaigns,
+            Self::LeadLists(_) => Topic::LeadLists,
             Self::Tasks(_) => Topic::Tasks,
             Self::Task(_) => Topic::Task,
             Self::Trial(_) => Topic::Trial,
@@ -414,7 +420,7 @@ pub fn affected_topics(event: &str) -> &'static [Topic] {
         "review" => &[Topic::Reviews, Topic::Review],
         "case" => &[Topic::Cases, Topic::Case, Topic::OwnCases, Topic::Versions],
         "task" => &[Topic::Campaigns, Topic::Tasks, Topic::Task],
-        "campaign" => &[Topic::Campaigns, Topic::Tasks],
+        "campaign" => &[Topic::Campaigns, Topic::LeadLists, Topic::Tasks],
         "optout" => &[Topic::Tasks],
         _ => &[],
     }
@@ -487,6 +493,8 @@ pub struct Model {
     pub causes: CaseCauses,
     /// Campaigns.
     pub campaigns: Vec<Campaign>,
+    /// Lead lists of the campaign that is open.
+    pub lead_lists: Vec<api::LeadList>,
     /// Tasks of the campaign that is open.
     pub tasks: PathResponse<TaskPage>,
     /// The task that is open.
@@ -564,6 +572,7 @@ impl Model {
             TopicResponse::CaseKinds(kinds) => put(&mut self.case_kinds, kinds),
             TopicResponse::Causes(causes) => put(&mut self.causes, causes),
             TopicResponse::Campaigns(campaigns) => put(&mut self.campaigns, campaigns),
+            TopicResponse::LeadLists(lists) => put(&mut self.lead_lists, lists),
             TopicResponse::Tasks(told) => put(&mut self.tasks, told),
             TopicResponse::Task(task) => put(&mut self.task, Some(task)),
             TopicResponse::Trial(part) => self.trial.add(part),
@@ -640,6 +649,14 @@ impl Model {
         let known = self.case.as_deref().into_iter().chain(listed);
         let known = known.filter(|case| case.id == id);
         known.max_by_key(|case| case.version)
+    }
+
+    /// A lead list by `CAMPAIGN/LIST`.
+    pub fn lead_list(&self, id: &str) -> Option<&api::LeadList> {
+        let (campaign, name) = id.split_once('/')?;
+        self.lead_lists
+            .iter()
+            .find(|list| list.campaign == campaign && list.name == name)
     }
 
     /// A task as it was shown last.

@@ -35,6 +35,14 @@ pub fn key_priority(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
                 _ => Some(2),
             }
         }
+        TargetKind::LeadList => {
+            let state = model.lead_list(&target.id)?.state.as_str();
+            matches!(
+                (verb, state),
+                (Verb::Halt, "active") | (Verb::Resume, "paused")
+            )
+            .then_some(0)
+        }
         TargetKind::Unreached => {
             let mut callers = model.unreached.iter();
             let caller = callers.find(|caller| caller.id == target.id);

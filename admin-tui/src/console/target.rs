@@ -52,6 +52,8 @@ pub enum TargetKind {
     Campaign,
     /// The tasks of a campaign that are in a state. The id has the state, a blank and the name of the campaign.
     Tasks,
+    /// A lead list, as `CAMPAIGN/LIST`.
+    LeadList,
     /// A task of a campaign.
     Task,
     /// The customers about whom the rule of a campaign is.

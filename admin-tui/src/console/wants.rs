@@ -77,7 +77,8 @@ impl App {
                 Topic::CaseKinds,
                 Topic::Campaigns,
             ],
-            (Some(TargetKind::Campaign), _) => &[Topic::Campaigns, Topic::Tasks],
+            (Some(TargetKind::Campaign), _) => &[Topic::Campaigns, Topic::LeadLists, Topic::Tasks],
+            (Some(TargetKind::LeadList), _) => &[Topic::LeadLists],
             (Some(TargetKind::Tasks), _) => &[Topic::Tasks],
             (Some(TargetKind::Task), _) => &[Topic::Task],
             (Some(TargetKind::Trial), _) => &[Topic::Trial],
@@ -148,6 +149,9 @@ impl App {
             Topic::CaseKinds => ops::case_kinds().to_string(),
             Topic::Causes => ops::case_count().to_string(),
             Topic::Campaigns => ops::campaign_list().to_string(),
+            Topic::LeadLists => ops::list_list()
+                .param("campaign", id.split('/').next()?)
+                .to_string(),
             Topic::Tasks => paths::tasks(open?),
             Topic::Task => ops::task_show(id).to_string(),
             Topic::Trial => return self.model.trial.next_path().map(str::to_owned),

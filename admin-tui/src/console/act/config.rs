@@ -43,6 +43,7 @@ impl App {
         let section = match self.view {
             View::Agents => "agent",
             View::Queues => "queue",
+            View::Campaigns => "campaign",
             View::Phones => "extension",
             View::Mailboxes => "mailbox",
             _ => return self.plan_sections(Choice::NewIn),
@@ -90,6 +91,7 @@ impl App {
             }
             (_, TargetKind::Agent) => self.plan_form("agent", Some(id)),
             (_, TargetKind::Queue) => self.plan_form("queue", Some(id)),
+            (_, TargetKind::Campaign) => self.plan_form("campaign", Some(id)),
             (_, TargetKind::Hours) => self.plan_form("hours", Some(id)),
             (_, TargetKind::Mailbox) => self.plan_form("mailbox", Some(id)),
             (_, TargetKind::Phone) => {

@@ -351,6 +351,33 @@ impl App {
         }
     }
 
+    /// Pauses or resumes a lead list.
+    pub(super) fn plan_for_lead_list(&self, verb: Verb, target: &Target) -> Plan {
+        let Some(list) = self.model.lead_list(&target.id) else {
+            return self.no_plan();
+        };
+        let set = |paused: bool| {
+            WriteRequest::send(
+                ops::list_set(&list.campaign, &list.name),
+                json!({"paused": paused}),
+            )
+        };
+        let with = |text: &str| {
+            self.translations()
+                .format(text, &[("list", list.name.as_str())])
+        };
+        let what = match verb {
+            Verb::Halt => with("pause list {list}"),
+            Verb::Resume => with("resume list {list}"),
+            _ => return self.no_plan(),
+        };
+        Plan::Now(request(
+            &what,
+            set(verb == Verb::Halt),
+            Some(set(list.state == "paused")),
+        ))
+    }
+
     /// Plans to take a task off its list: nobody calls any more.
     pub(super) fn plan_drop_task(&self, target: &Target) -> Plan {
         let who = target_name(&self.model, target);

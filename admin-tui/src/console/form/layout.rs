@@ -12,6 +12,8 @@ pub const SCHEDULE: &str = "@schedule";
 const AUDIO: &str = english("Text to speak, or the path of an audio file to upload.");
 const SPANS: &str = english("For example 9:00-12:00 13:00-17:00. Empty means closed.");
 const ID: &str = english("Letters and digits, without spaces.");
+const LIMIT: &str = english("At most the administrator's limit.");
+const DATE: &str = english("For example 2027-01-01.");
 const DIGIT: &str = english("One DTMF digit.");
 
 /// The form of a site file section.
@@ -114,6 +116,30 @@ pub static ALL: &[Layout] = &[
         ("greeting", english("Greeting"), AUDIO),
         ("language", english("Prompt language"), ""),
         ("email", english("E-mail address"), ""),
+    ] },
+    Layout { section: "campaign", title: english("Campaign"), fields: &[
+        (NAME, english("Campaign name"), ID),
+        ("title", english("Title"), ""),
+        ("queue", english("Queue"), ""),
+        ("hours", english("Calling hours"), ""),
+        ("pace", english("Dialer mode"), ""),
+        ("caller_id", english("Caller ID"), ""),
+        ("script", english("Agent script"), ""),
+        ("fields", english("Columns shown first"), english("For example city, plan.")),
+        ("conversion", english("Conversion outcomes"), ""),
+        ("attempts", english("Maximum attempts"), ""),
+        ("redial", english("Retry by result"), english("For example busy=again in 5 minutes, machine=done.")),
+        ("retry", english("Retry by outcome"), english("For example later=again in 2 days.")),
+        ("ring_s", english("Ring timeout (s)"), ""),
+        ("wrap_s", english("Wrap-up time (s)"), ""),
+        ("weight", english("Weight"), ""),
+        ("calls_per_day", english("Calls per day"), LIMIT),
+        ("attempts_per_week", english("Attempts per week"), LIMIT),
+        ("abandon_max_percent", english("Abandon limit (%)"), LIMIT),
+        ("abandon_message", english("Abandon message"), AUDIO),
+        ("consent", english("Consent"), ""),
+        ("from", english("Start date"), DATE),
+        ("until", english("End date"), DATE),
     ] },
     Layout { section: "skill", title: english("Skill"), fields: &[
         (NAME, english("Skill name"), ID),

@@ -570,3 +570,37 @@ fn card_that_is_open_follows_only_its_own_customer() {
     assert!(!is_asked(&desk.send(event("customer.sorted", "c2"))));
     assert!(is_asked(&desk.send(event("customer.sorted", "c1"))));
 }
+
+#[test]
+fn a_campaign_shows_its_lists_and_pauses_one() {
+    let mut desk = Desk::new();
+    desk.keys("M\n");
+    desk.answer(TopicResponse::LeadLists(vec![strowger_api::LeadList {
+        campaign: "check".to_owned(),
+        name: "monday".to_owned(),
+        state: "active".to_owned(),
+        leads: 10,
+        attempted: 4,
+        results: [("no_answer".to_owned(), 3), ("new".to_owned(), 7)].into(),
+        ..Default::default()
+    }]));
+    let screen = desk.screen(SIZE);
+    for part in ["monday", "4/10", "no answer", "3/10"] {
+        assert!(screen.contains(part), "{part}: {screen}");
+    }
+    for _ in 0..SIZE.1 {
+        if !desk.screen(SIZE).contains("pause list") {
+            desk.keys("↓");
+        }
+    }
+    for (key, paused) in [("p", true), ("u", false)] {
+        let (path, effects) = (
+            "/v1/campaigns/check/lists/monday".to_owned(),
+            desk.keys(key),
+        );
+        assert_eq!(
+            desk.done(effects),
+            WriteRequest::Request("PATCH", path, json!({ "paused": paused }))
+        );
+    }
+}

@@ -14,7 +14,7 @@ fn bar(part: f64, whole: f64) -> String {
     "█".repeat(filled) + &"░".repeat(BAR_WIDTH - filled)
 }
 
-fn progress(part: u64, whole: u64) -> String {
+pub(super) fn progress(part: u64, whole: u64) -> String {
     format!("{} {part}/{whole}", bar(part as f64, whole as f64))
 }
 
@@ -45,8 +45,9 @@ pub(super) fn lines(look: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
             )),
         ));
     }
-    let sections: Vec<Line> = variants(look, results)
+    let sections: Vec<Line> = super::lead_lists::section(look, &campaign.name)
         .into_iter()
+        .chain(variants(look, results))
         .chain(survey(look, results))
         .collect();
     if !sections.is_empty() {
@@ -197,7 +198,12 @@ pub(super) fn response(look: &ViewContext<'_>, task: &Task) -> Vec<Line> {
     let facts = facts
         .into_iter()
         .filter_map(|(title, value)| Some(field(title, cell(&value?))));
-    let values = response.answers.iter().chain(&task.data);
+    let columns = task
+        .lead
+        .iter()
+        .flat_map(|lead| &lead.columns)
+        .filter(|(name, _)| !task.data.contains_key(*name));
+    let values = response.answers.iter().chain(&task.data).chain(columns);
     facts
         .chain(values.map(|(name, value)| field(name, cell(value))))
         .collect()

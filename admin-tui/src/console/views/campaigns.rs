@@ -224,7 +224,12 @@ fn line(look: &ViewContext<'_>, task: &Task) -> Line {
 
 /// The person who is called, by name if it is known.
 fn person(task: &Task) -> String {
-    let name = task.name.as_ref().or(task.data.get("name"));
+    let lead = task
+        .lead
+        .as_ref()
+        .map(|lead| &lead.name)
+        .filter(|name| !name.is_empty());
+    let name = task.name.as_ref().or(lead).or(task.data.get("name"));
     outsider(
         name.map(String::as_str),
         task.data.get("email").unwrap_or(&task.number),

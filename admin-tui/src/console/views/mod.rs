@@ -14,6 +14,7 @@ mod cases;
 mod conversations;
 mod customers;
 mod history;
+mod lead_lists;
 mod machines;
 mod mailboxes;
 mod nodes;
@@ -135,7 +136,9 @@ fn state_label<'a>(words: &'a Translations, of: &str, state: &'a str) -> &'a str
         ("campaign", "later") => "scheduled",
         ("campaign", "over") => "ended",
         ("task", "again") => "retry",
-        ("task", "never") => "DNC",
+        ("task", "never") | ("result", "dnc") => "DNC",
+        ("result", "no_answer") => "no answer",
+        ("result", "invalid_number") => "invalid number",
         ("result", "over_quota") => "over quota",
         _ => state,
     };
@@ -301,6 +304,7 @@ pub fn main_topic(kind: TargetKind) -> Option<Topic> {
         TargetKind::Conversation | TargetKind::MessageProblem => Some(Topic::Transcript),
         TargetKind::Case => Some(Topic::Case),
         TargetKind::Campaign => Some(Topic::Campaigns),
+        TargetKind::LeadList => Some(Topic::LeadLists),
         TargetKind::Tasks => Some(Topic::Tasks),
         TargetKind::Task => Some(Topic::Task),
         TargetKind::Trial => Some(Topic::Trial),
@@ -369,6 +373,7 @@ fn known(target: &Target, look: &ViewContext<'_>) -> Vec<Line> {
         TargetKind::Talks => outcomes::outcome_calls(look, target),
         TargetKind::Case => cases::detail(look, id),
         TargetKind::Campaign => campaigns::detail(look, id),
+        TargetKind::LeadList => lead_lists::detail(look, id),
         TargetKind::Tasks => campaigns::tasks(look, target),
         TargetKind::Task => campaigns::task(look, id),
         TargetKind::Trial => campaigns::dry_run(look, id),
@@ -463,6 +468,7 @@ pub fn target_name(model: &Model, target: &Target) -> String {
         TargetKind::Conversation | TargetKind::MessageProblem => conversations::name(model, id),
         TargetKind::Case => cases::name(model, id),
         TargetKind::Campaign | TargetKind::Trial => campaigns::name(model, id),
+        TargetKind::LeadList => model.lead_list(id).map(|list| list.name.clone()),
         TargetKind::Task => campaigns::task_name(model, id),
         TargetKind::Talks => Some(outcomes::name(id).to_owned()),
         TargetKind::Segment => steps::name(model, id),
