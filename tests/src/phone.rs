@@ -257,6 +257,11 @@ impl Call {
         self.core.hang_up(&self.call_id);
     }
 
+    /// Rejects a call that rings here.
+    pub fn refuse(&self, status: u16) {
+        self.core.refuse(&self.call_id, status);
+    }
+
     /// Answers a call that rings here.
     pub fn answer(&self) {
         self.core.answer(&self.call_id);

@@ -340,6 +340,18 @@ impl Core {
         (request, to)
     }
 
+    pub fn refuse(&self, call_id: &str, status: u16) {
+        let mut state = self.lock();
+        if let Some(record) = state.calls.get_mut(call_id)
+            && matches!(
+                (record.view.phase, record.view.incoming),
+                (Phase::Ringing, true)
+            )
+        {
+            self.respond_invite(record, status);
+        }
+    }
+
     pub fn hang_up(&self, call_id: &str) {
         let mut state = self.lock();
         let Some(record) = state.calls.get_mut(call_id) else {

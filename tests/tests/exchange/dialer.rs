@@ -1,5 +1,7 @@
 //! The dialer over SIP: preview, surplus and abandoned calls, blending, and a node failure.
 
+mod floor;
+
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::Range;
