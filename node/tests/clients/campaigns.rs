@@ -145,5 +145,20 @@ async fn a_reused_name_does_not_inherit_another_clients_leads() {
         .await;
     let (_, text) = edit(&bench, &token, "create theirs").await;
     assert!(text.contains("SW0490"), "{text}");
+
+    let owner = bench
+        .token(json!({"name": "owner", "role": "admin", "client": "zeta"}))
+        .await;
+    let (_, text) = edit(&bench, &owner, "create theirs queue=zeta-sales").await;
+    assert!(text.contains("resumes the 1 open lead"), "{text}");
+    let paused = bench
+        .status(
+            &owner,
+            "PATCH",
+            "/v1/campaigns/theirs/lists/secret",
+            &json!({"paused": true}),
+        )
+        .await;
+    assert_eq!(paused.0, 200, "{}", paused.1);
     bench.context.stop.cancel();
 }

@@ -54,22 +54,22 @@ impl State {
         })
     }
 
-    /// False for a list or task from before its campaign's name was reused, or passed to another client.
+    /// False for a list or task from when its campaign's name belonged to another client or queue.
     pub(crate) fn is_current_custody(
         &self,
         tenant: &TenantId,
         campaign: &CampaignName,
         id: u64,
     ) -> bool {
-        let custody = |id| {
-            let tenures = &self.sites.get(tenant)?.tenures;
-            Some(
-                tenures
-                    .term_at(NameKind::Campaign, campaign.as_str(), id)?
-                    .custody,
-            )
+        let term = |id| {
+            self.sites
+                .get(tenant)?
+                .tenures
+                .term_at(NameKind::Campaign, campaign.as_str(), id)
         };
-        custody(id) == custody(u64::MAX)
+        term(id).zip(term(u64::MAX)).is_none_or(|(then, now)| {
+            then.custody == now.custody || then.ownership == now.ownership
+        })
     }
 
     /// A lead's list.

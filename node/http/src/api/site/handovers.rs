@@ -59,6 +59,16 @@ pub(super) async fn check(
         if is_reuse && matches!(handover.kind, NameKind::Agent | NameKind::Queue) {
             warnings.push(format!("{kind} {name} does not inherit the history, users and tokens of the removed one; `strowger site rollback` restores that one"));
         }
+        if is_reuse && handover.kind == NameKind::Campaign {
+            let key = (site.tenant.clone(), name.into());
+            let open = context
+                .state
+                .read()
+                .campaigns
+                .get(&key)
+                .map_or(0, |row| row.counts.remaining());
+            warnings.extend((open > 0).then(|| format!("campaign {name} resumes the {open} open lead(s) of the removed one; use another name to start empty")));
+        }
         let count = context
             .state
             .read()
