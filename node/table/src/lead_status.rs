@@ -1,11 +1,11 @@
-//! The statuses and do-not-call marks of lead files. Word lists are in the form of [`fold`].
+//! The statuses and do-not-call marks of lead files. Word lists are in the form of [`crate::fold`].
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use strowger_api::LeadTreatment;
 
-use crate::{cell, crm, fold};
+use crate::{cell, crm};
 
 /// VICIdial's system statuses of leads that are still to be worked, then plain words.
 const DIAL: &str = "new queue a aa am al b ab n na drop xdrop pdrop adct pu eri lrerr callbk qcfail timeot afthrs nanque \
@@ -34,6 +34,15 @@ const QUALIFIERS: &str = "before after until till between during on at in weeken
 /// Headings of a flag that permits calls.
 const CALLABLE: &str =
     "callable oktocall cancall maycall callallowed allowcalls phoneoptin callconsent";
+
+/// Also narrows full-width letters, as a Chinese input method types them.
+fn fold(text: &str) -> String {
+    let narrow = |letter: char| match letter {
+        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(letter) - 0xfee0).unwrap_or(letter),
+        _ => letter,
+    };
+    crate::fold(text).chars().map(narrow).collect()
+}
 
 fn is_in(words: &str, folded: &str) -> bool {
     words.split(' ').any(|word| word == folded)
@@ -148,7 +157,7 @@ mod tests {
             ("NEW|na|B|No Answer|", Some(LeadTreatment::Dial)),
             ("SALE|ni|DC|Not interested", Some(LeadTreatment::Finished)),
             (
-                "dnc|DNCL|D.N.C.|Do Not Call|don't call|OPT_OUT|Federal DNC|勿扰",
+                "dnc|DNCL|D.N.C.|Do Not Call|don't call|OPT_OUT|Federal DNC|ＤＮＣ|勿扰",
                 Some(LeadTreatment::Dnc),
             ),
             ("CBHOLD|HOT|not DNC", None),

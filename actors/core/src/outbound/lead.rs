@@ -81,9 +81,14 @@ pub struct Lead {
     pub recycled_attempts: usize,
 }
 
-/// The index key of an ID. Case and leading zeros are ignored, since spreadsheets change them.
+/// The index key of an ID. Case, leading zeros and a final `.0` are ignored, since spreadsheets change them.
 pub fn id_hash(id: &str) -> u64 {
-    stable_hash(&id.trim().trim_start_matches('0').to_lowercase())
+    stable_hash(
+        &id.trim()
+            .trim_end_matches(".0")
+            .trim_start_matches('0')
+            .to_lowercase(),
+    )
 }
 
 /// The results by which leads can be recycled.

@@ -252,7 +252,8 @@ impl LeadFile {
     pub(super) fn line(&self, row: &Row, (treatment, status): (LeadTreatment, &str)) -> TaskLine {
         let owned = |role| self.values(row, role).next().map(str::to_owned);
         let mut numbers = self.numbers(row, treatment).into_iter();
-        let name = Some(self.name(row)).filter(|name| !name.is_empty());
+        let name =
+            Some(self.name(row).replace(char::is_control, " ")).filter(|name| !name.is_empty());
         let variable = |field: &String| {
             let own = self.table.value(row, field).map(str::to_owned);
             Some((
