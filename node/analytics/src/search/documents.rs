@@ -128,6 +128,7 @@ impl Document {
         );
         self.add_all(Field::Abandoned, row.is_abandoned().then_some(""));
         self.add_all(Field::HasCustomer, row.customer.as_ref().map(|_| ""));
+        self.add_pairs();
         self.add_texts(&call_notes(row));
     }
 

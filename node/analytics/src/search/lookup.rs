@@ -85,12 +85,17 @@ impl<'a> SearchIndex<'a> {
         self.read(|db| store::contacts(db, query, before, limit))
     }
 
-    /// The rows with any selected queue, agent, outcome or disposition, including those that the site no longer has.
+    /// The selected queues, agents, outcomes or dispositions, including those that the site no longer has.
+    pub fn names(&self, field: Field, is_selected: impl Fn(&str) -> bool) -> Option<Vec<String>> {
+        let mut names = self.read(|db| store::names(db, field))?;
+        names.retain(|name| is_selected(name));
+        Some(names)
+    }
+
+    /// The rows with any of those.
     pub fn named(&self, field: Field, is_selected: impl Fn(&str) -> bool) -> Query {
-        self.read(|db| store::names(db, field))
-            .map_or(Query::Everything, |names| {
-                Query::one_of(field, names.iter().filter(|name| is_selected(name)))
-            })
+        self.names(field, is_selected)
+            .map_or(Query::Everything, |names| Query::one_of(field, names))
     }
 
     fn read<T>(&self, read: impl FnOnce(&Connection) -> rusqlite::Result<T>) -> Option<T> {

@@ -1,6 +1,6 @@
 //! Index terms. Each method of [`Document`] has a counterpart in [`Query`] that finds what it added.
 
-use std::fmt::{Display, Write};
+use std::fmt::{self, Display, Write};
 
 use strowger_core::ids::CallId;
 use strowger_core::number::DIGITS_MIN;
@@ -12,6 +12,21 @@ pub const GRAM: usize = 4;
 const WORD_BYTES: usize = 48;
 /// The most separators between the groups of one number, as in `030 / 1234`.
 const SEPARATORS_MAX: usize = 3;
+
+/// The most pairs that a query lists for two attributes.
+const PAIRS_MAX: usize = 64;
+/// Attributes with few values, which calls also have in pairs. Intersecting two common terms takes time in proportion
+/// to the history, even if no call has both.
+const PAIRED: [Field; 8] = [
+    Field::Abandoned,
+    Field::Agent,
+    Field::Campaign,
+    Field::Client,
+    Field::Counted,
+    Field::Outcome,
+    Field::Queue,
+    Field::Trunk,
+];
 
 /// An attribute that is matched exactly. Its values are stored as hashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,6 +92,8 @@ pub(super) struct Document {
     pub names: Vec<(Field, String)>,
     /// The call of an erased CDR, whose recordings must be marked.
     pub erased_call: Option<CallId>,
+    /// Its attributes among [`PAIRED`].
+    paired: Vec<(Field, Attribute)>,
 }
 
 impl Document {
@@ -86,7 +103,21 @@ impl Document {
     }
 
     pub fn add(&mut self, field: Field, value: impl AsRef<[u8]>) {
-        self.push(attribute(field, value.as_ref()));
+        let term = attribute(field, value.as_ref());
+        self.push(term);
+        if PAIRED.contains(&field) && !self.paired.contains(&(field, term)) {
+            self.paired.push((field, term));
+        }
+    }
+
+    /// Adds the pairs of the attributes so far.
+    pub fn add_pairs(&mut self) {
+        let mut rest = std::mem::take(&mut self.paired);
+        while let Some((field, one)) = rest.pop() {
+            for (_, other) in rest.iter().filter(|(own, _)| *own != field) {
+                self.push(one.and(*other));
+            }
+        }
     }
 
     pub fn add_all(&mut self, field: Field, values: impl IntoIterator<Item = impl ToString>) {
@@ -174,6 +205,34 @@ impl Query {
                 .into_iter()
                 .map(|value| Self::is(field, value.to_string())),
         )
+    }
+
+    /// Calls that have one of the listed values for each attribute.
+    pub fn call_attributes(conditions: &[(Field, Vec<String>)]) -> Self {
+        let mut parts = Vec::new();
+        for (at, (field, values)) in conditions.iter().enumerate() {
+            parts.push(Self::one_of(*field, values));
+            for (other_field, others) in &conditions[..at] {
+                let is_paired =
+                    field != other_field && PAIRED.contains(field) && PAIRED.contains(other_field);
+                if !is_paired || values.len() * others.len() > PAIRS_MAX {
+                    continue;
+                }
+                let mut pairs = Vec::new();
+                for one in values
+                    .iter()
+                    .map(|value| attribute(*field, value.as_bytes()))
+                {
+                    pairs.extend(
+                        others
+                            .iter()
+                            .map(|other| one.and(attribute(*other_field, other.as_bytes()))),
+                    );
+                }
+                parts.push(Self::any(pairs.into_iter().map(Self::term)));
+            }
+        }
+        Self::all(parts)
     }
 
     /// Rows with this phone number, in any format.
@@ -282,10 +341,26 @@ pub(super) fn hash<'b>(bytes: impl IntoIterator<Item = &'b u8>) -> u64 {
     })
 }
 
-/// A collision only adds a candidate.
-fn attribute(field: Field, value: &[u8]) -> String {
-    let hash = hash([field as u8].iter().chain(value));
-    format!("h{:x}", (hash ^ (hash >> 40)) & 0xff_ffff_ffff)
+/// The hash of a field and value. A collision only adds a candidate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Attribute(u64);
+
+impl Attribute {
+    /// The term of both, in either order.
+    fn and(self, other: Self) -> Self {
+        let sorted = [self.0.min(other.0), self.0.max(other.0)].map(u64::to_be_bytes);
+        Self(hash(sorted.as_flattened()))
+    }
+}
+
+impl Display for Attribute {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "h{:x}", (self.0 ^ (self.0 >> 40)) & 0xff_ffff_ffff)
+    }
+}
+
+fn attribute(field: Field, value: &[u8]) -> Attribute {
+    Attribute(hash([field as u8].iter().chain(value)))
 }
 
 fn word(zone: Zone, word: &str) -> String {

@@ -19,13 +19,23 @@ const PAGE: usize = 256;
 
 /// The calls and conversations that a scope may include.
 pub(crate) fn scope_query(scope: &AccessScope) -> Query {
-    match scope {
-        AccessScope::Everything => Query::Everything,
-        AccessScope::Queues(queues, _) => Query::one_of(Field::Queue, queues),
-        AccessScope::Client(client) => Query::is(Field::Client, client.name.as_str()),
-        AccessScope::Agent(agent, _) => Query::is(Field::Agent, agent.as_str()),
-        AccessScope::Extension(_) => Query::Nothing,
-    }
+    scope_attribute(scope).map_or(Query::Everything, |(field, values)| {
+        Query::one_of(field, values)
+    })
+}
+
+/// Each of those has one of these values; `None` if the scope is unrestricted.
+pub(crate) fn scope_attribute(scope: &AccessScope) -> Option<(Field, Vec<String>)> {
+    Some(match scope {
+        AccessScope::Everything => return None,
+        AccessScope::Queues(queues, _) => (
+            Field::Queue,
+            queues.iter().map(ToString::to_string).collect(),
+        ),
+        AccessScope::Client(client) => (Field::Client, vec![client.name.to_string()]),
+        AccessScope::Agent(agent, _) => (Field::Agent, vec![agent.to_string()]),
+        AccessScope::Extension(_) => (Field::Agent, Vec::new()),
+    })
 }
 
 /// The rows of a customer, including those under the ids of merged duplicates.

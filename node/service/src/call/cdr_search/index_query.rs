@@ -13,7 +13,7 @@ use strowger_core::tables::crm::{CUSTOMER, RECORD};
 use super::facets::{Facets, Term};
 use super::misses::Misses;
 use super::{CdrSearchFilter, NumberFilter};
-use crate::search::{customer_query, scope_query};
+use crate::search::{customer_query, scope_attribute};
 use crate::security::access_scope::AccessScope;
 use crate::view::acd::agent_name;
 
@@ -22,30 +22,45 @@ const OPERANDS_MAX: usize = 1_000;
 
 impl CdrSearchFilter {
     pub(super) fn index_query(&self, rows: &dyn RowsRead, index: &SearchIndex<'_>) -> Query {
-        let attributes = [
-            scope_query(&self.scope),
-            Query::filter(Field::Queue, self.queue.as_ref()),
-            Query::filter(Field::Agent, self.agent.as_ref()),
-            Query::filter(Field::Customer, self.customer.as_ref()),
-            Query::filter(Field::Trunk, self.trunk.as_ref()),
-            Query::filter(Field::Client, self.client.as_ref()),
-            Query::filter(Field::Counted, self.counted.map(DrillDownStat::as_str)),
-            Query::filter(Field::Abandoned, self.gave_up.then_some("")),
+        let campaign = self
+            .facets
+            .as_ref()
+            .and_then(|facets| facets.campaign.as_deref());
+        let single = [
+            (Field::Queue, self.queue.as_deref()),
+            (Field::Agent, self.agent.as_deref()),
+            (
+                Field::Customer,
+                self.customer.as_ref().map(|id| id.as_str()),
+            ),
+            (Field::Trunk, self.trunk.as_deref()),
+            (Field::Client, self.client.as_deref()),
+            (Field::Campaign, campaign),
+            (Field::Counted, self.counted.map(DrillDownStat::as_str)),
+            (Field::Abandoned, self.gave_up.then_some("")),
         ];
-        let others = [
-            self.team
-                .as_ref()
-                .map(|team| Query::one_of(Field::Agent, team)),
+        let mut attributes: Vec<(Field, Vec<String>)> = single
+            .into_iter()
+            .filter_map(|(field, value)| Some((field, vec![value?.to_owned()])))
+            .collect();
+        attributes.extend(scope_attribute(&self.scope));
+        if let Some(team) = &self.team {
+            attributes.push((Field::Agent, team.iter().map(ToString::to_string).collect()));
+        }
+        if self.outcome.is_some()
+            && let Some(names) = index.names(Field::Outcome, |name| self.matches_outcome(name))
+        {
+            attributes.push((Field::Outcome, names));
+        }
+        let parts = [
+            Some(Query::call_attributes(&attributes)),
             self.number.as_ref().map(NumberFilter::index_query),
-            self.outcome
-                .as_ref()
-                .map(|_| index.named(Field::Outcome, |name| self.matches_outcome(name))),
             self.misses.as_ref().map(Misses::index_query),
             self.facets
                 .as_ref()
                 .map(|facets| facets.index_query(rows, index, &self.scope)),
         ];
-        Query::all(attributes.into_iter().chain(others.into_iter().flatten()))
+        Query::all(parts.into_iter().flatten())
     }
 }
 
@@ -130,11 +145,8 @@ impl Facets {
             .product
             .as_ref()
             .and_then(|id| self.calls_about(rows, index, id));
-        let attributes = [
-            Query::filter(Field::Campaign, self.campaign.as_ref()),
-            Query::filter(Field::Ivr, self.ivr.as_ref()),
-        ];
-        Query::all(terms.chain(segment).chain(product).chain(attributes))
+        let ivr = Query::filter(Field::Ivr, self.ivr.as_ref());
+        Query::all(terms.chain(segment).chain(product).chain([ivr]))
     }
 
     /// The counterpart of [`Self::matches`].
