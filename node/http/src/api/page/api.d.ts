@@ -776,6 +776,7 @@ export type TaskAttempt = {
   number: string;
   outcome: string | null;
   recording: string | null;
+  result: string | null;
 };
 
 export type Transcript = {
