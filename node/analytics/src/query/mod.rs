@@ -125,11 +125,21 @@ pub fn validate(sql: &str) -> Result<Vec<String>, QueryError> {
         ..Job::new("", sql)
     }
     .with_period((TimeMs(0), TimeMs(1)), TimeMs(0), &TimeZone::UTC);
-    let columns = process::run(&job, &|| false)?.columns;
+    let columns = if is_standard(sql) {
+        execute(&job)?.columns
+    } else {
+        process::run(&job, &|| false)?.columns
+    };
     let mut valid = VALID.lock();
     if valid.len() >= limits::VALIDATED_MAX {
         valid.clear();
     }
     valid.insert(job.sql, columns.clone());
     Ok(columns)
+}
+
+/// True for the unchanged SQL of a standard report, which is safe to compile without a process.
+fn is_standard(sql: &str) -> bool {
+    let parts = include_str!("../../../../docs/reports.toml").split(r#"""""#);
+    parts.skip(1).step_by(2).any(|own| own.trim_start() == sql)
 }
