@@ -150,7 +150,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "{\"complaint/late delivery\" = \"again in 2 days\"}",
         "action for each `[[outcome]]` or outcome group: `done`, `again in 2 days` (or minutes, \
          hours), or `never`, which also adds the number to the do-not-call (DNC) list. By \
-         default, a connected call completes the task",
+         default, an outcome named like `do not call` or `DNC` means `never`, and any other completes the task",
         |reading, campaign, part| {
             for (outcome, next) in part.named_texts("retry")? {
                 reading.check_outcome_or_group(campaign, &outcome)?;

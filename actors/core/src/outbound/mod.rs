@@ -5,6 +5,7 @@ pub mod calling_hours;
 pub mod campaign;
 pub mod compliance;
 pub mod dial_result;
+mod dnc_outcome;
 pub mod lead;
 pub mod list;
 pub mod pacing;

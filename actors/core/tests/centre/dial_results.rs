@@ -333,3 +333,31 @@ fn an_erasure_removes_only_its_person_from_the_attempt_log() {
         2
     );
 }
+
+#[test]
+fn a_dnc_outcome_needs_no_retry_rule() {
+    for (outcome, is_listed) in [
+        ("do not call", true),
+        ("Don't call again", true),
+        ("later/D.N.C.", true),
+        ("OPT_OUT/angry", true),
+        ("do not call before 5", false),
+        ("not on the DNC list", false),
+        ("email opt-out", false),
+        ("blacklist", false),
+    ] {
+        let mut world = world_with(|site, spec| {
+            site.workplace.outcomes.push(outcome.to_owned());
+            spec.retry.insert("blacklist".to_owned(), Retry::Done);
+        });
+        let id = add(&mut world, NUMBERS[0]);
+        let call = talked(&mut world);
+        choose(&mut world, call, outcome);
+        let entry = read_opt_out(&world.copy.rows, &tenant(), number(NUMBERS[0]));
+        assert_eq!(
+            [entry.is_some(), task(&world, id).state == TaskState::Never],
+            [is_listed; 2],
+            "{outcome}"
+        );
+    }
+}

@@ -19,7 +19,7 @@ use crate::operations::event::Value;
 use crate::outbound::dial_result::DialResult;
 use crate::outbound::task::{CallTask, OptOut, Task, TaskState, keys, read_task, tasks_by_index};
 use crate::ports::{Rows, Table};
-use crate::site::Retry;
+use crate::site::{CampaignSpec, Retry};
 use crate::state::command::{NewOptOut, Rejection};
 use crate::state::{State, TenantKey};
 
@@ -127,8 +127,8 @@ impl State {
         let own = cdr.task.as_ref().filter(|_| self.has_level(3))?;
         let spec = self.site(&cdr.tenant)?.campaign(&own.campaign)?;
         let mut outcomes = cdr.final_outcomes().into_iter();
-        let outcome =
-            outcomes.find(|outcome| spec.retry_after(&outcome.name) == Some(Retry::Never))?;
+        let outcome = outcomes
+            .find(|outcome| self.outcome_rule(spec, &outcome.name) == Some(Retry::Never))?;
         self.opt_out(
             rows,
             &cdr.tenant,
@@ -230,7 +230,7 @@ impl State {
         let spec = site.as_ref().and_then(|site| site.campaign(&task.campaign));
         let retry = task
             .outcome()
-            .and_then(|outcome| spec?.retry_after(outcome));
+            .and_then(|outcome| self.outcome_rule(spec?, outcome));
         // A campaign that has left the site may come back with its tasks.
         let attempts = spec.map_or(u32::MAX, |spec| spec.attempts);
         let delay_ms = spec.map_or(Some(limits::TASK_REST_MS), |spec| {
@@ -326,11 +326,19 @@ impl State {
         opt_out.or(cdr.summary.outcome()).map(str::to_owned)
     }
 
+    fn outcome_rule(&self, spec: &CampaignSpec, outcome: &str) -> Option<Retry> {
+        if self.has_level(3) {
+            spec.retry_or_dnc(outcome)
+        } else {
+            spec.retry_after(outcome)
+        }
+    }
+
     /// True if a customer with whom a talk ended like this wants no more calls.
     fn refuses_by(&self, task: &Task, outcome: Option<&str>) -> bool {
         let site = self.site(&task.tenant);
         let spec = site.and_then(|site| site.campaign(&task.campaign));
-        let retry = outcome.and_then(|outcome| spec?.retry_after(outcome));
+        let retry = outcome.and_then(|outcome| self.outcome_rule(spec?, outcome));
         retry == Some(Retry::Never)
     }
 
