@@ -247,7 +247,8 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "caller_id",
         "\"+4930123450\"",
         "outbound caller ID, such as `+4930123450`; one of your own numbers, so that customers \
-         can call back. Defaults to the agent's normal caller ID",
+         can call back. Defaults to the agent's normal caller ID, or to the queue's number if that would be \
+         a bare extension or the call has no agent",
         |reading, campaign, text| {
             campaign.caller_id = Some(reading.external_caller_id(text)?);
             Ok(())

@@ -195,6 +195,20 @@ impl Site {
         self.records.campaigns.get(name)
     }
 
+    /// The best number for a campaign's callees to call back: preferably its queue's, never another client's.
+    pub(crate) fn campaign_callback_number(&self, spec: &CampaignSpec) -> Option<&String> {
+        let client = self.client_of_campaign(spec);
+        let numbers = self.numbers.iter().filter(|(number, _)| {
+            self.client_of_number(number)
+                .is_none_or(|owner| Some(owner) == client)
+        });
+        let best = numbers.min_by_key(|(_, number)| {
+            let is_own = matches!(&number.target, super::Target::Queue(queue) if Some(queue) == spec.queue.as_ref());
+            (!is_own, !number.public)
+        });
+        best.map(|(number, _)| number)
+    }
+
     /// The campaigns for which an agent may call, in the order of the site file.
     pub fn campaigns_of(&self, agent: &AgentId) -> Vec<(&CampaignName, &CampaignSpec)> {
         let Some(spec) = self.agents.get(agent) else {

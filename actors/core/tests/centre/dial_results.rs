@@ -361,3 +361,21 @@ fn a_dnc_outcome_needs_no_retry_rule() {
         );
     }
 }
+
+#[test]
+fn a_reserved_call_presents_the_queues_number_instead_of_an_extension() {
+    for (caller_id, expected) in [(None, "4008"), (Some("4009"), "4009")] {
+        let mut world = world_with(|site, spec| {
+            site.numbers.retain(|number, _| number == "4008");
+            spec.caller_id = caller_id.map(str::to_owned);
+        });
+        add(&mut world, NUMBERS[0]);
+        let call = ring(&mut world);
+        let row = world.row(call);
+        let role = &row.leg(customer(&world, call)).expect("ringing").role;
+        assert_eq!(
+            world.state(|state| state.presented_caller_id(&row, role).number),
+            expected
+        );
+    }
+}

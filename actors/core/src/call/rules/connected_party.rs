@@ -289,11 +289,17 @@ impl State {
         let campaign = task.and_then(|task| site?.campaign(&task.campaign));
         let of_campaign = campaign.and_then(|spec| spec.caller_id.clone());
         let of_campaign = of_campaign.or_else(|| site?.fax_caller_id(&call.fax()?.line).cloned());
+        let normal = match trunk {
+            Some((site, spec)) => site.outbound_caller_id(spec, own),
+            None => own.clone(),
+        };
+        // A campaign's callee cannot call a bare extension back.
+        let is_bare = call.from.extension.is_some() && normal == call.from.number;
+        let callback = campaign
+            .filter(|_| is_bare && self.has_level(3))
+            .and_then(|spec| site?.campaign_callback_number(spec).cloned());
         PresentedCallerId {
-            number: of_campaign.unwrap_or_else(|| match trunk {
-                Some((site, spec)) => site.outbound_caller_id(spec, own),
-                None => own.clone(),
-            }),
+            number: of_campaign.or(callback).unwrap_or(normal),
             // Names stay in the house.
             display: String::new(),
             hidden,

@@ -8,7 +8,7 @@ use crate::ids::{AgentId, CallId};
 use crate::operations::event::Value;
 use crate::outbound::rules::eligibility::EligibleTask;
 use crate::ports::Rows;
-use crate::site::{CampaignSpec, Site, Target};
+use crate::site::{CampaignSpec, Site};
 use crate::state::command::CallArrived;
 use crate::state::{Deadline, State};
 
@@ -76,22 +76,12 @@ impl State {
     }
 }
 
-/// The campaign's caller ID, or else the number that is best for calling back: preferably its queue's, never another client's.
+/// The campaign's caller ID, or else its callback number.
 fn calling_number(site: &Site, spec: &CampaignSpec) -> String {
-    let client = site.client_of_campaign(spec);
-    let numbers = site.numbers.iter().filter(|(number, _)| {
-        site.client_of_number(number)
-            .is_none_or(|owner| Some(owner) == client)
-    });
-    let best = numbers.min_by_key(|(_, number)| {
-        let is_own =
-            matches!(&number.target, Target::Queue(queue) if Some(queue) == spec.queue.as_ref());
-        (!is_own, !number.public)
-    });
     let number = spec
         .caller_id
         .as_ref()
-        .or(best.map(|(number, _)| number))
+        .or_else(|| site.campaign_callback_number(spec))
         .cloned();
     number
         .or_else(|| site.extensions.keys().next().map(ToString::to_string))
