@@ -3,6 +3,7 @@
 mod late_failures;
 
 use strowger_core::breaker::dial::CarrierResponse;
+use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{Caller, Cause, DesiredLegState, Disposition, LegRole};
 use strowger_core::conversation::{
     ConversationChange, ConversationParty, Medium, MessageContent, MessageSender, MessageStatus,
@@ -223,9 +224,12 @@ fn an_outage_spends_no_attempt_in_any_mode() {
                 dialer.blocked_by().contains("trunk out to recover"),
                 "{case}"
             );
-            assert!(
-                read_compliance(&dialer.world.copy.rows, &(tenant(), "check".into())).is_empty()
-            );
+            if mode == DiallingMode::Predictive {
+                let days = read_compliance(&dialer.world.copy.rows, &(tenant(), "check".into()));
+                let day = days.first().copied().unwrap_or_default();
+                let dials: u64 = dialer.world.cdrs().iter().map(CdrRow::dials).sum();
+                assert_eq!((day.dialled, day.answered), (dials, 0), "{case}");
+            }
             dialer.invites.clear();
             dialer.run(15, |_, _| Cause::BUSY);
             assert_eq!(

@@ -121,7 +121,8 @@ impl State {
             .campaign_spec(&key)
             .map(|spec| spec.dialer.abandon_max_percent);
         let is_marked = self.has_level(3) && cdr.is_marked_machine();
-        // A call that the carrier rejected says nothing about how callees answer.
+        let dialled = if self.has_level(3) { cdr.dials() } else { 1 };
+        // A call that the carrier rejected is a dial, but says nothing about how callees answer.
         let is_rejected = self
             .auto_dial_of(cdr.call)
             .is_some_and(|dial| dial.progress.has_failed);
@@ -132,23 +133,20 @@ impl State {
                 .iter()
                 .filter(|leg| matches!(leg.role, LegRole::Trunk(..)) && !leg.is_unsent)
         };
-        let Some(dialled_at) = callees()
-            .map(|leg| leg.started_at)
-            .min()
-            .filter(|_| !is_rejected)
-        else {
+        let Some(dialled_at) = callees().map(|leg| leg.started_at).min() else {
             return false;
         };
         let answered_at = callees().filter_map(|leg| leg.answered_at).min();
         let has_talked = cdr.first_answered_at().is_some();
         // Nobody knows whether the callee of a lost call picked up, so the worst is assumed.
         let is_lost = cdr.disposition == Disposition::NodeLost;
-        let is_interrupted = !has_talked && (is_lost || callees().any(|leg| leg.late));
+        let is_interrupted =
+            !is_rejected && !has_talked && (is_lost || callees().any(|leg| leg.late));
         let is_abandoned = match fate {
             PredictiveCallStatus::Reserved
             | PredictiveCallStatus::Machine
             | PredictiveCallStatus::Connected => false,
-            PredictiveCallStatus::Ringing => is_lost || answered_at.is_some(),
+            PredictiveCallStatus::Ringing => !is_rejected && (is_lost || answered_at.is_some()),
             PredictiveCallStatus::Waiting | PredictiveCallStatus::Abandoned => true,
         };
         // An answered surplus call was sampled at its answer.
@@ -158,6 +156,7 @@ impl State {
                 | PredictiveCallStatus::Ringing
                 | PredictiveCallStatus::Machine
         ) && !is_lost
+            && !is_rejected
         {
             dialer.profile.add_ring(
                 answered_at.unwrap_or(cdr.ended_at).since(dialled_at),
@@ -180,7 +179,7 @@ impl State {
             day: own.day,
             period: dialer.period_of(own.day),
             limit_percent: limit.unwrap_or(DialerSpec::default().abandon_max_percent),
-            dialled: 1,
+            dialled,
             answered: u64::from((has_talked && !is_marked) || is_abandoned),
             abandoned: u64::from(is_abandoned),
             messages: u64::from(fate == PredictiveCallStatus::Abandoned),
