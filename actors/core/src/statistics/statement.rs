@@ -19,6 +19,7 @@ use crate::call::{LegRole, LegRow};
 use crate::conversation::Medium;
 use crate::desktop::notes::ChosenOutcome;
 use crate::ids::{ClientName, NodeId, QueueName, TenantId, TrunkName};
+use crate::outbound::dial_result::MACHINE_OUTCOME;
 use crate::quality::score::ScoreSum;
 use crate::site::{ClientSpec, Numbering, PricedUnit, Site, SlaSpec, Tariff};
 use crate::statistics::counted::CountedFact;
@@ -216,6 +217,11 @@ impl BillingTerms {
     }
 }
 
+/// True for a campaign call that its agent marked as an answering machine.
+fn is_campaign_machine(row: &CdrRow) -> bool {
+    row.campaign_call.is_some() && row.is_marked_machine()
+}
+
 /// Minutes that have begun within such a time. There is one as soon as somebody has answered.
 fn begun_minutes(ms: u64) -> u64 {
     ms.div_ceil(MINUTE_MS).max(1)
@@ -257,7 +263,8 @@ impl StatementEntry {
     pub fn from_cdr(row: &CdrRow, terms: &BillingTerms) -> Self {
         let mut talks = row.transferred_talks();
         let mut entry = Self {
-            has_talked: row.answered_at.is_some() || talks.any(|talk| talk.answered_at.is_some()),
+            has_talked: !is_campaign_machine(row)
+                && (row.answered_at.is_some() || talks.any(|talk| talk.answered_at.is_some())),
             has_outcome: !terms.outcomes(row).is_empty(),
             is_shared: row
                 .attribution()
@@ -512,6 +519,8 @@ impl StatementBuilder {
         }
         if entry.has_talked {
             self.add_contact(row, terms);
+        } else if is_campaign_machine(row) {
+            self.charge_if_priced(&PricedUnit::Outcome(MACHINE_OUTCOME.to_owned()), 1, terms);
         }
         self.charge_if_priced(&PricedUnit::Dial, entry.dials, terms);
         self.charge_if_priced(&PricedUnit::AgentlessMinute, entry.agentless_minutes, terms);

@@ -2,6 +2,7 @@
 
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{Cause, LegRole};
+use strowger_core::outbound::dial_result::MACHINE_OUTCOME;
 use strowger_core::site::{ClientSpec, PriceSpec, PricedUnit, Target};
 use strowger_core::state::command::Observation;
 use strowger_core::statistics::statement::{BillingTerms, StatementBuilder};
@@ -12,7 +13,7 @@ use crate::attribution;
 use crate::harness::tenant;
 use crate::recording_policy::answer_all;
 use crate::statements::{statement, terms};
-use crate::tasks::{add, begun, customer, picks_up, world_with};
+use crate::tasks::{add, begun, choose, customer, picks_up, talked, world_with};
 use crate::transfer::{hangs_up, refer};
 
 /// The total at a price of 1,000 per unit.
@@ -163,4 +164,18 @@ fn agent_hours_exclude_another_clients_queue() {
         16,
         "Amy's minute is 0.016 hours"
     );
+}
+
+#[test]
+fn a_marked_machine_is_a_dial_but_no_contact() {
+    let mut world = world_with(|_, _| {});
+    add(&mut world, "+861062345678");
+    let call = talked(&mut world);
+    for (outcome, totals) in [(MACHINE_OUTCOME, [1_000, 0]), ("order", [1_000, 1_000])] {
+        choose(&mut world, call, outcome);
+        assert_eq!(
+            [PricedUnit::Dial, PricedUnit::Call].map(|per| billed(&world.cdrs(), per)),
+            totals
+        );
+    }
 }
