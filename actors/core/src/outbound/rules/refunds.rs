@@ -2,12 +2,31 @@
 
 use crate::breaker::CallProvider;
 use crate::breaker::dial::{Dispute, Refund, Refunds};
+use crate::call::cdr::read_cdr;
 use crate::ids::{CallId, TaskId};
 use crate::limits;
 use crate::outbound::dial_result::DialResult;
 use crate::outbound::task::{Task, TaskState, read_task};
 use crate::ports::Rows;
 use crate::state::{State, TenantKey};
+
+impl Task {
+    /// True if the previous call to this call's number got an `invalid_number` that was put down to an outage. A
+    /// second one stands, or a list of dead numbers would keep excusing itself.
+    pub(crate) fn rechecks_invalid_number(&self, rows: &dyn Rows, call: CallId) -> bool {
+        let mut attempts = self
+            .attempts
+            .iter()
+            .rev()
+            .skip_while(|one| one.call != call);
+        let number = attempts.next().map(|one| one.number);
+        attempts
+            .find(|one| Some(one.number) == number)
+            .filter(|previous| previous.result == Some(DialResult::Failed))
+            .and_then(|previous| read_cdr(rows, previous.call))
+            .is_some_and(|cdr| cdr.dial_result() == Some(DialResult::InvalidNumber))
+    }
+}
 
 impl State {
     /// Removes an attempt that the callee cannot have noticed from the task, the caps and the daily count.
@@ -73,6 +92,7 @@ impl State {
                 .get(&breaker)
                 .is_some_and(|row| row.run_status().is_some())
                 && let Some(task) = read_task(rows, &breaker.0, task)
+                && !task.rechecks_invalid_number(rows, call)
             {
                 self.revalidate_number(rows, &task, call);
             }

@@ -69,7 +69,10 @@ impl State {
             return self.write_task(rows, Some(&before), task);
         }
         let outcome = self.attempt_outcome(&before, cdr);
-        let result = self.attempt_result(&before, cdr);
+        let confirmed_invalid = cdr.dial_result().filter(|result| {
+            *result == DialResult::InvalidNumber && before.rechecks_invalid_number(rows, cdr.call)
+        });
+        let result = confirmed_invalid.or_else(|| self.attempt_result(&before, cdr));
         if let Some(attempt) = task.attempt_mut(cdr.call) {
             attempt.result = result;
             attempt.disposition = Some(cdr.disposition);
@@ -83,13 +86,15 @@ impl State {
         self.collect_answers(&mut task, &cdr.data);
         // An agent, a survey answer or an outcome settles the task in spite of the failure.
         let is_unsettled = !self.has_reached_callee(&task, cdr) && task.outcome().is_none();
-        if let Some(refund) = refund.filter(|_| is_unsettled) {
+        if let Some(refund) = refund.filter(|_| is_unsettled && confirmed_invalid.is_none()) {
             self.refund_task(rows, &mut task, cdr.call, &refund);
             return self.write_task(rows, Some(&before), task);
         }
         if is_present {
             let dial = self.auto_dial_of(cdr.call).filter(|_| is_unsettled);
-            task.disputed = dial.and_then(|dial| dial.dispute(cdr.call));
+            task.disputed = dial
+                .filter(|_| confirmed_invalid.is_none())
+                .and_then(|dial| dial.dispute(cdr.call));
             task.refunds = Refunds {
                 rung: task.disputed.map_or(0, |_| task.refunds.rung),
                 known_status: dial.and_then(|dial| dial.progress.status),

@@ -203,3 +203,24 @@ fn a_bot_that_fails_after_its_greeting_gets_single_trial_calls() {
         (None, 1)
     );
 }
+
+#[test]
+fn a_list_of_dead_numbers_ends_after_two_passes() {
+    let mut dialer = agentless(22);
+    dialer.run(20, |_, _| Cause::from_status(404));
+    assert!(dialer.is_open());
+    for _ in 0..30 {
+        dialer.world.advance(PAUSE_MS);
+        dialer.run(1, |_, _| Cause::from_status(404));
+    }
+    assert_eq!(
+        (dialer.history(), check_counts(&dialer.world).done),
+        (vec![2; 22], 22)
+    );
+    for id in &dialer.tasks {
+        assert_eq!(
+            task(&dialer.world, *id).dial_result(),
+            Some(DialResult::InvalidNumber)
+        );
+    }
+}
