@@ -15,6 +15,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("CallbackRow.refunds", 3),
     ("CampaignRow.hold", 3),
     ("CampaignRow.credit", 3),
+    ("CampaignRow.cap_release", 3),
     ("CampaignSpec.attempts_per_week", 3),
     ("CampaignSpec.has_default_delays", 3),
     ("CampaignSpec.pop", 3),

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::breaker::dial::DialHold;
-use crate::ids::{CampaignName, CustomerId, TenantId};
+use crate::ids::{CampaignName, CustomerId, TaskId, TenantId};
 use crate::outbound::compliance::DialerState;
 use crate::outbound::response::{ResponseCounts, Throttle};
 use crate::outbound::task::{Task, TaskState};
@@ -122,6 +122,9 @@ pub struct CampaignRow {
     /// Why its last call could not start.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub hold: Option<DialHold>,
+    /// An attempt cap was relaxed, and the capped tasks older than this one are yet to be released.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub cap_release: Option<TaskId>,
 }
 
 impl CampaignRow {
@@ -141,6 +144,7 @@ impl CampaignRow {
             responses: ResponseCounts::default(),
             throttle: Throttle::default(),
             hold: None,
+            cap_release: None,
         }
     }
 

@@ -3,23 +3,25 @@
 use strowger_core::breaker::dial::CarrierResponse;
 use strowger_core::call::Cause;
 use strowger_core::ids::{CallId, TaskId};
-use strowger_core::limits::{DAY_MS, IDENTICAL_RESULTS};
+use strowger_core::limits::{DAY_MS, IDENTICAL_RESULTS, LEADS_PER_STEP};
 use strowger_core::number::E164;
 use strowger_core::outbound::compliance::read_compliance;
 use strowger_core::outbound::dial_result::{DialResult, MACHINE_OUTCOME};
 use strowger_core::outbound::task::{Attempt, NewTask, TaskState, read_opt_out};
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::{DiallingMode, Retry};
+use strowger_core::site::{DiallingMode, Retry, Site};
 use strowger_core::state::command::{
-    Action, Command, CrmChange, LeadBatch, NewLead, NewOptOut, Observation, Reply, TaskChange,
-    TaskReply,
+    Action, Command, CrmChange, LeadBatch, NewLead, NewOptOut, Observation, Reply, SiteApply,
+    TaskChange, TaskReply,
 };
+use strowger_core::time::TimeMs;
 
 use crate::crm::{crm, profile, put};
 use crate::erasure;
 use crate::harness::{World, ended, tenant};
 use crate::tasks::{
-    add, begun, change, check_counts, choose, customer, picks_up, talked, task, wish, world_with,
+    add, begun, change, check_counts, choose, customer, office, picks_up, talked, task, wish,
+    world_with,
 };
 
 const NUMBERS: [&str; 3] = ["+861062345670", "+861062345671", "+861062345672"];
@@ -377,5 +379,47 @@ fn a_reserved_call_presents_the_queues_number_instead_of_an_extension() {
             world.state(|state| state.presented_caller_id(&row, role).number),
             expected
         );
+    }
+}
+
+#[test]
+fn relaxing_a_cap_releases_only_its_leads() {
+    // The tenant's weekly cap, the campaign's, and the daily one.
+    for caps in [(Some(1), None, 9), (None, Some(1), 9), (None, None, 1)] {
+        let mut world = world_with(|site, spec| {
+            (
+                site.records.attempts_per_week,
+                spec.attempts_per_week,
+                spec.calls_per_customer,
+            ) = caps;
+            spec.pause_ms = MINUTE;
+        });
+        add_lead(&mut world, "check", &NUMBERS[..1]);
+        fail(&mut world, Cause::BUSY);
+        // These fill the first step.
+        for n in 0..LEADS_PER_STEP {
+            let scheduled = NewTask {
+                due: Some(TimeMs(world.now + DAY_MS)),
+                ..wish(&format!("+86106235{n:04}"))
+            };
+            change(&mut world, TaskChange::Add(scheduled));
+        }
+        world.advance(MINUTE);
+        assert!(is_nobody_due(&mut world));
+        let mut site = world.state(|state| Site::clone(state.site(&tenant()).expect("applied")));
+        site.records.attempts_per_week = None;
+        for spec in site.records.campaigns.values_mut() {
+            (spec.attempts_per_week, spec.calls_per_customer) = (Some(2), 9);
+        }
+        world.propose(Command::SiteApply(SiteApply {
+            site: site.into(),
+            text: String::new(),
+            base: 2,
+            secrets: Vec::new(),
+            times: vec![office()],
+        }));
+        world.advance(1_000);
+        assert!(fail(&mut world, Cause::BUSY).ends_with("5670"));
+        assert!(is_nobody_due(&mut world));
     }
 }

@@ -90,6 +90,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "outbound/rules/responses",
             "outbound/rules/abandon_limit",
             "outbound/rules/attempt_caps",
+            "outbound/rules/cap_release",
             "outbound/rules/machine_mark",
             "outbound/rules/blending",
             "outbound/rules/hours",

@@ -362,6 +362,7 @@ impl State {
         self.site_agents(&tenant, &site);
         self.reconcile_trunks(&site);
         self.reconcile_breakers(&site);
+        self.reconcile_attempt_caps(before.as_deref(), &site);
         self.reconcile_usage(&site);
         self.reconcile_forwarding(&site, data);
         if data == RemovalMode::Forgotten {

@@ -12,6 +12,11 @@ use crate::site::{CampaignSpec, Site, local_ms};
 use crate::state::State;
 use crate::time::TimeMs;
 
+/// The note of a task that waits for the weekly cap.
+pub(super) const WEEKLY_CAP_NOTE: &str = "weekly attempt cap reached";
+/// The same for the daily cap.
+pub(super) const DAILY_CAP_NOTE: &str = "the customer has had enough calls for today";
+
 /// What all campaigns have done with one person.
 pub(crate) struct PersonHistory {
     attempts: BTreeSet<LoggedAttempt>,
@@ -34,11 +39,7 @@ impl PersonHistory {
             ));
         }
         let times = self.attempts.iter().map(|(at, _)| *at);
-        let weekly_cap = spec
-            .attempts_per_week
-            .into_iter()
-            .chain(site.records.attempts_per_week)
-            .min();
+        let weekly_cap = weekly_cap(site, spec);
         // An attempt that was made under a date far ahead must not block the person until then.
         let newest_first = times
             .clone()
@@ -49,18 +50,14 @@ impl PersonHistory {
             .find(|(nth, _)| Some(*nth) == weekly_cap)
             .map(|(_, at)| at.plus(ATTEMPT_WINDOW_MS));
         if let Some(at) = frees_at.filter(|at| *at > now) {
-            return Some((at, "weekly attempt cap reached"));
+            return Some((at, WEEKLY_CAP_NOTE));
         }
         let day = site.tariff.periods(now).day;
         let today = times
             .filter(|at| site.tariff.periods(*at).day == day)
             .count();
-        (u32::try_from(today).unwrap_or(u32::MAX) >= spec.calls_per_customer).then(|| {
-            (
-                next_day(site, now),
-                "the customer has had enough calls for today",
-            )
-        })
+        (u32::try_from(today).unwrap_or(u32::MAX) >= spec.calls_per_customer)
+            .then(|| (next_day(site, now), DAILY_CAP_NOTE))
     }
 }
 
@@ -156,6 +153,14 @@ impl State {
             }
         }
     }
+}
+
+/// The lower of the campaign's and the tenant's cap.
+pub(super) fn weekly_cap(site: &Site, spec: &CampaignSpec) -> Option<u32> {
+    spec.attempts_per_week
+        .into_iter()
+        .chain(site.records.attempts_per_week)
+        .min()
 }
 
 /// The next midnight in the site's time zone.

@@ -103,7 +103,7 @@ impl State {
         self.cancel_previews(|call| withdrawn.contains(&call.id));
     }
 
-    /// Starts the sweeps that are due, and advances that of the smallest list by one step.
+    /// Starts the sweeps that are due, and advances that of the smallest list, and a cap release, by one step.
     pub(crate) fn sweep_lists(&mut self, rows: &mut dyn Rows) {
         if !std::mem::take(&mut self.batch.tasks.sweeps_lists) {
             return;
@@ -127,7 +127,8 @@ impl State {
         {
             self.step_sweep(rows, &key);
         }
-        if self.lead_lists.values().any(|list| list.sweep.is_some()) {
+        let is_releasing = self.step_cap_release(rows).is_some();
+        if is_releasing || self.lead_lists.values().any(|list| list.sweep.is_some()) {
             // Aligned, so that steps from different causes share one deadline.
             let step = limits::LIST_STEP_MS;
             self.set_deadline(

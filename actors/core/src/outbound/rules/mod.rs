@@ -6,6 +6,7 @@ pub(crate) mod agentless;
 mod attempt_caps;
 mod blending;
 pub mod call_list;
+mod cap_release;
 pub mod dialer;
 pub(crate) mod eligibility;
 mod hours;
