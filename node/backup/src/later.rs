@@ -1,4 +1,4 @@
-//! The erasures, do-not-call entries and campaign contacts from after the restored state, and must survive the restore.
+//! The erasures, deletions, do-not-call entries and campaign contacts from after the restored state, and must survive the restore.
 //!
 //! They are read from the rows of a later state, so it does not matter which command, keyword or IVR made them.
 
@@ -23,6 +23,7 @@ use strowger_platform::secrets::{SealKey, Vault};
 use strowger_service::outbound::do_not_call;
 
 use crate::Manifest;
+use crate::deleted::Deletions;
 use crate::erased::{Search, parse_secret_key};
 
 /// What a later state of the same cluster holds.
@@ -33,6 +34,7 @@ pub(crate) struct LaterState {
     /// The log index and time of the later state; `None` if none is known.
     pub(crate) known: Option<(u64, String)>,
     pub(crate) erasures: BTreeMap<ErasureId, ErasureRow>,
+    pub(crate) deletions: Deletions,
     /// The sealed keys of their marks.
     pub(crate) keys: BTreeMap<TenantId, Vec<u8>>,
     /// A [`digest`] of each customer's key.
@@ -138,6 +140,7 @@ impl LaterState {
             Table::Secret,
             Table::Erasure,
             Table::Erased,
+            Table::Audit,
             Table::OptOut,
             Table::Task,
             Table::Customer,
@@ -178,6 +181,9 @@ impl LaterState {
                 self.contacted
                     .extend(task.map(|task| (task.id, contacts(&task))));
             }
+            Table::Audit => {
+                self.deletions.visit_audit(self.since, key, value);
+            }
             Table::Customer => self.customers.push(digest(key)),
             Table::OptOut => drop(self.dnc.insert(key.to_vec(), value.to_vec())),
             _ => {}
@@ -210,7 +216,9 @@ impl LaterState {
         if let Some((_, until)) = &self.known {
             let (mut dnc, mut dialled) = (std::mem::take(&mut self.dnc), BTreeSet::new());
             let mut search = Search::new(&self, vault, old_key);
+            let mut closed = 0;
             RowsFile::read(rows, |table, key, value| {
+                self.deletions.reapply(table, value, &mut carried);
                 search.visit(table, key, value);
                 match table {
                     Table::OptOut if dnc.get(key).is_some_and(|later| later == value) => {
@@ -225,6 +233,7 @@ impl LaterState {
                             let is_repeat =
                                 |later: &usize| task.call().is_some() || *later > contacts(&task);
                             if self.contacted.get(&task.id).is_some_and(is_repeat) {
+                                closed += 1;
                                 let why = "contacted after the restored time".to_owned();
                                 carried.add_change(
                                     &task.tenant,
@@ -236,10 +245,9 @@ impl LaterState {
                     _ => {}
                 }
             })?;
-            if !carried.commands.is_empty() {
+            if closed > 0 {
                 carried.report.push(format!(
-                    "closed {} campaign tasks whose customers were contacted by {until}",
-                    carried.commands.len()
+                    "closed {closed} campaign tasks whose customers were contacted by {until}"
                 ));
             }
             let entries = dnc.len();
@@ -252,7 +260,7 @@ impl LaterState {
             .as_ref()
             .map_or(as_of, |(_, until)| until.as_str());
         carried.report.push(format!(
-            "erasures and do-not-call entries after {until} are unknown: repeat them manually"
+            "deletions, erasures and do-not-call entries after {until} are unknown: repeat them manually"
         ));
         Ok(carried)
     }

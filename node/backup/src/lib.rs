@@ -8,12 +8,13 @@
 //! sealed. On request, the key that opens them is written to a separate file, to be stored elsewhere.
 //!
 //! Invariants: a folder under the requested name is complete, because it is renamed last. A
-//! folder becomes a node's data only after every hash was compared. Later erasures and do-not-call
+//! folder becomes a node's data only after every hash was compared. Later erasures, deletions and do-not-call
 //! entries are kept.
 
 pub mod archiver;
 mod attachments;
 pub mod continuous;
+mod deleted;
 mod erased;
 mod export;
 mod later;

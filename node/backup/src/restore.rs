@@ -45,7 +45,7 @@ pub struct RestoreOptions {
     #[arg(long, value_name = "N")]
     timeline: Option<u64>,
     /// Only print the recovery window of the continuous backup
-    #[arg(long, conflicts_with_all = ["check", "until", "until_entry", "erased", "skip_erasure"])]
+    #[arg(long, conflicts_with_all = ["check", "until", "until_entry", "erased", "skip_erasure", "skip_deletion"])]
     list: bool,
     /// Node file of the new cluster's first node, as written by `strowgerd init`; the node must never have been
     /// started
@@ -57,13 +57,16 @@ pub struct RestoreOptions {
     /// Restore without the backup key
     #[arg(long, conflicts_with = "key")]
     without_key: bool,
-    /// Newer backup whose GDPR erasures and do-not-call entries are kept; defaults to the newest backup next to DIR
+    /// Newer or continuous backup whose erasures, deletions and do-not-call entries are kept; defaults to the newest backup next to DIR
     #[arg(long, value_name = "DIR")]
     erased: Option<PathBuf>,
     /// Do not reapply this later erasure; repeatable
     #[arg(long, value_name = "ID")]
     skip_erasure: Vec<ErasureId>,
-    /// Only verify the backup, and list later erasures
+    /// Do not reapply the later deletion of this conversation, case, recording or voicemail, or `all`; repeatable
+    #[arg(long, value_name = "ID")]
+    skip_deletion: Vec<String>,
+    /// Only verify the backup, and list later erasures and deletions
     #[arg(long)]
     check: bool,
 }
@@ -148,15 +151,21 @@ pub(crate) fn failed(error: impl std::fmt::Display) -> OperatorError {
     )
 }
 
-/// Applies `--erased` and `--skip-erasure`.
+/// Applies `--erased`, `--skip-erasure` and `--skip-deletion`.
 fn select_later(
     options: &RestoreOptions,
     manifest: &Manifest,
     mut later: LaterState,
 ) -> Result<LaterState, OperatorError> {
     if let Some(named) = &options.erased {
-        later = later.or_newer(LaterState::from_backup(named, manifest)?);
+        let newer = if !named.join("rows").exists() && continuous::is_archive(named) {
+            archive::named_later_state(options, named, manifest)?
+        } else {
+            LaterState::from_backup(named, manifest)?
+        };
+        later = later.or_newer(newer);
     }
+    later.deletions.skip(&options.skip_deletion)?;
     later.skip(&options.skip_erasure)?;
     for id in &options.skip_erasure {
         eprintln!("skipping erasure {id}");
@@ -251,6 +260,9 @@ fn print_check(manifest: &Manifest, bytes: u64, later: &LaterState) {
     );
     for row in later.erasures.values() {
         println!("later {}", erased::describe(row));
+    }
+    for deletion in later.deletions.descriptions() {
+        println!("later {deletion}");
     }
 }
 

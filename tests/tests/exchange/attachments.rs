@@ -154,7 +154,40 @@ fn every_kind_of_backup_restores_attachments() {
             .arg(file.with_file_name("data")),
     );
     assert!(code == 1 && report.contains(&in_base.id), "{report}");
-    succeeds(offsite.restore("earlier", &["--until-entry", &entry]));
+    succeeds(offsite.restore("deleted", &["--until-entry", &entry]));
+    let node = offsite.path("deleted/node.toml");
+    let restored = Daemon::run(&node, 1);
+    in_base.assert_served(&restored.api());
+    brief.wait_deleted(&node);
+    assert_eq!(
+        restored
+            .api()
+            .get(&brief.route())
+            .expect("a response")
+            .status,
+        404
+    );
+    drop(restored);
+    let listed = succeeds(offsite.restore(
+        "listed",
+        &[
+            "--check",
+            "--from",
+            text(&backups[0]),
+            "--erased",
+            text(&offsite.path("archive")),
+        ],
+    ));
+    assert!(listed.contains(&brief.conversation), "{listed}");
+    succeeds(offsite.restore(
+        "earlier",
+        &[
+            "--until-entry",
+            &entry,
+            "--skip-deletion",
+            &brief.conversation,
+        ],
+    ));
     let restored = Daemon::run(&offsite.path("earlier/node.toml"), 1);
     in_base.assert_served(&restored.api());
     brief.assert_served(&restored.api());

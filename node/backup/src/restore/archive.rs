@@ -14,6 +14,7 @@ use strowger_platform::object_store::Backend;
 use super::{
     RestoreOptions, Restored, failed, found, prepare, print_check, read_key_file, select_later,
 };
+use crate::Manifest;
 use crate::continuous::{Catalog, Recovery, Repository, Target};
 use crate::later::LaterState;
 
@@ -29,14 +30,7 @@ pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     let next = "specify a backup with --from, or the destination of a continuous backup in [backup] of the node file";
     let backend =
         backend.ok_or_else(|| OperatorError::new(code::USAGE, "nothing to restore from", next))?;
-    let key_file = options.key.as_deref();
-    let key_file = key_file.ok_or_else(|| {
-        OperatorError::new(
-            code::BACKUP_KEY,
-            "a continuous backup is encrypted",
-            "specify the key with --key",
-        )
-    })?;
+    let key_file = required_key(options)?;
     let catalog = open(backend, key_file, options.timeline)?;
     let (cluster, name, zone) = catalog.cluster();
     let target = match (&options.until, options.until_entry) {
@@ -119,6 +113,40 @@ pub(super) fn later_state(
     recovery.later_state(since)
 }
 
+/// The later state in the archive that `--erased` names.
+pub(super) fn named_later_state(
+    options: &RestoreOptions,
+    directory: &Path,
+    restored: &Manifest,
+) -> Result<LaterState, OperatorError> {
+    let catalog = open(
+        Backend::Directory(directory.to_owned()),
+        required_key(options)?,
+        None,
+    )?;
+    let config = (!options.check)
+        .then(|| NodeConfig::load(&options.config))
+        .transpose()?;
+    let scratch = Scratch::create(config.as_ref().map(|config| config.data.as_path()))?;
+    let later = Recovery::new(&catalog, &scratch.0).later_state(restored.taken.index)?;
+    if catalog.cluster().0 != restored.cluster || later.known.is_none() {
+        let what = "this continuous backup has no newer state of the same cluster";
+        let next = "specify another backup with --erased";
+        return Err(OperatorError::new(code::USAGE, what, next).at(directory.display().to_string()));
+    }
+    Ok(later)
+}
+
+fn required_key(options: &RestoreOptions) -> Result<&Path, OperatorError> {
+    options.key.as_deref().ok_or_else(|| {
+        OperatorError::new(
+            code::BACKUP_KEY,
+            "a continuous backup is encrypted",
+            "specify the key with --key",
+        )
+    })
+}
+
 fn configured(config: &NodeConfig) -> Option<Backend> {
     strowger_platform::http_client::proxy::install(config.proxy.clone());
     config
@@ -172,7 +200,7 @@ impl Scratch {
     /// In the data directory, or else in the system's temporary one.
     fn create(data: Option<&Path>) -> Result<Self, OperatorError> {
         let parent = data.map_or_else(std::env::temp_dir, Path::to_owned);
-        let path = parent.join(format!("strowger-restore-{}", std::process::id()));
+        let path = parent.join(format!("strowger-restore-{}", rand::random::<u64>()));
         let created = std::fs::DirBuilder::new().mode(0o700).create(&path);
         created.map_err(|error| failed(error).at(path.display().to_string()))?;
         Ok(Self(path))
