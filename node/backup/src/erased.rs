@@ -1,6 +1,7 @@
 //! People who were erased after the restored state: they are in it, and a restore must not bring them back.
 //!
 //! A later state has their marks. These identify them in the restored rows, and the new cluster erases them again.
+//! It raises its feature level first, so the requests do not depend on the level of the backup.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,10 +9,9 @@ use std::sync::Arc;
 use strowger_core::acd::callback::CallbackRow;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{CallRow, LegRole};
-use strowger_core::cluster::meta::{META_KEY, MetaRow};
 use strowger_core::conversation::ConversationRow;
 use strowger_core::conversation::read::emails;
-use strowger_core::crm::erasure::OriginalErasure;
+use strowger_core::crm::erasure::{ManualAction, OriginalErasure};
 use strowger_core::crm::sharing::{SharedAddresses, own_addresses};
 use strowger_core::crm::{
     Case, Customer, EraseRequest, ErasureRow, Tombstone, Version, VersionContent, keys,
@@ -76,8 +76,6 @@ pub(crate) struct Search<'a> {
     conflicts: BTreeMap<ErasureId, CustomerId>,
     /// Erasures in the restored rows that count towards the limit.
     pending: usize,
-    /// The restored feature level can store an erasure's origin.
-    keeps_origin: bool,
 }
 
 impl<'a> Search<'a> {
@@ -105,7 +103,6 @@ impl<'a> Search<'a> {
             shared: BTreeMap::new(),
             conflicts: BTreeMap::new(),
             pending: 0,
-            keeps_origin: false,
         }
     }
 
@@ -113,9 +110,6 @@ impl<'a> Search<'a> {
     pub(crate) fn visit(&mut self, table: Table, key: &[u8], value: &[u8]) -> Option<()> {
         self.erasures.first_key_value()?;
         match table {
-            Table::Meta if key == META_KEY => {
-                self.keeps_origin = decode_row::<MetaRow>(value)?.feature_level >= 3
-            }
             Table::Erasure => self.pending += 1,
             Table::Site => {
                 let row: SiteRow = decode_row(value)?;
@@ -212,11 +206,11 @@ impl<'a> Search<'a> {
             .max_by_key(|one| one.id);
         for number in row.profile.numbers.iter().copied().map(Subject::Number) {
             for one in self.erasures_of(&row.tenant, &number) {
-                // From level 3, a number is erased again despite a holder of another erasure or client.
+                // A number is erased again despite a holder of another erasure or client.
                 let is_unrelated = erasure.map_or(!row.is_visible_to(one.client.as_ref()), |own| {
                     own.id != one.id
                 });
-                if self.keeps_origin && is_unrelated {
+                if is_unrelated {
                     continue;
                 }
                 self.owned.entry(one.id).or_default().insert(number.clone());
@@ -231,16 +225,14 @@ impl<'a> Search<'a> {
             }
         }
         let Some(erasure) = erasure else { return };
-        if self.keeps_origin {
-            let shared = self.shared_in(erasure, row);
-            for (address, clients) in &shared {
-                let covered = clients
-                    .iter()
-                    .map(|client| Subject::Unlinked(address.clone(), Some(client.clone())));
-                self.owned.entry(erasure.id).or_default().extend(covered);
-            }
-            self.shared.insert((erasure.id, customer.clone()), shared);
+        let shared = self.shared_in(erasure, row);
+        for (address, clients) in &shared {
+            let covered = clients
+                .iter()
+                .map(|client| Subject::Unlinked(address.clone(), Some(client.clone())));
+            self.owned.entry(erasure.id).or_default().extend(covered);
         }
+        self.shared.insert((erasure.id, customer.clone()), shared);
         self.found.entry(erasure.id).or_default().insert(customer);
     }
 
@@ -331,20 +323,14 @@ impl<'a> Search<'a> {
         }
         let mut kept = 0;
         for (number, row) in (0..).zip(self.later.erasures.values()) {
-            let mut subjects = &self.found.remove(&row.id).unwrap_or_default()
+            let subjects = &self.found.remove(&row.id).unwrap_or_default()
                 - &self.owned.remove(&row.id).unwrap_or_default();
-            let wanted = subjects.len();
-            subjects
-                .retain(|subject| self.keeps_origin || !matches!(subject, Subject::Unlinked(..)));
             let has_room = self.pending + subjects.len() <= ERASURES;
             let obstacle = match self.conflicts.get(&row.id) {
                 _ if !self.keys.contains_key(&row.tenant) => {
                     Some("it needs the backup key".to_owned())
                 }
                 _ if !has_room => Some(format!("at most {ERASURES} can be pending")),
-                _ if subjects.len() < wanted => {
-                    Some("unlinked rows need feature level 3".to_owned())
-                }
                 Some(owner) => Some(format!(
                     "its number belongs to the customer {} in the restored data",
                     printable(owner.as_str())
@@ -354,22 +340,32 @@ impl<'a> Search<'a> {
             if subjects.is_empty() && obstacle.is_none() {
                 // The e-mail connector needs the marks to skip this sender. The new cluster would mint the old id again.
                 let id = ErasureId(ErasureId::from_parts(self.later.since, u32::MAX).0 - number);
-                let done = row.gone_at.or(Some(row.asked_at));
-                let row = ErasureRow {
+                let mut row = ErasureRow {
                     id,
-                    original_id: row.original_id.or(self.keeps_origin.then_some(row.id)),
+                    original_id: row.original_id.or(Some(row.id)),
                     person: None,
                     searched: None,
                     held: Vec::new(),
                     index: self.later.since,
-                    gone_at: done,
-                    confirmed_at: done,
+                    is_card_gone: true,
+                    gone_at: row.gone_at.or(Some(row.asked_at)),
                     ..row.clone()
                 };
-                carried.rows.push((
-                    Table::Erased,
-                    (keys::completed_erasure(&row.tenant, id), encode_row(&row)),
-                ));
+                // The new cluster does not know these objects, and would wait for their deletion forever.
+                let backlog = ManualAction::ArchiveBacklog;
+                if !std::mem::take(&mut row.archive_objects).is_empty()
+                    && !row.manual_actions.contains(&backlog)
+                {
+                    row.manual_actions.push(backlog);
+                }
+                // Only a purge confirms an erasure.
+                let (table, key) = if row.confirmed_at.is_none() && self.pending < ERASURES {
+                    self.pending += 1;
+                    (Table::Erasure, id.0.to_be_bytes().to_vec())
+                } else {
+                    (Table::Erased, keys::completed_erasure(&row.tenant, id))
+                };
+                carried.rows.push((table, (key, encode_row(&row))));
             }
             for subject in subjects.into_iter().filter(|_| has_room) {
                 self.pending += 1;
@@ -381,7 +377,7 @@ impl<'a> Search<'a> {
                     &row.tenant,
                     CrmChange::Erase(EraseRequest {
                         shared,
-                        ..subject.wish(row, self.keeps_origin)
+                        ..subject.wish(row)
                     }),
                 );
             }
@@ -406,7 +402,7 @@ impl Subject {
             .map_or_else(|_| Self::Email(address.to_owned()), Self::Number)
     }
 
-    fn wish(self, erasure: &ErasureRow, keeps_origin: bool) -> EraseRequest {
+    fn wish(self, erasure: &ErasureRow) -> EraseRequest {
         let original = OriginalErasure {
             id: erasure.original_id.unwrap_or(erasure.id),
             asked_at: erasure.asked_at,
@@ -415,12 +411,8 @@ impl Subject {
         };
         let mut wish = EraseRequest {
             marks: erasure.marks.clone(),
-            original: keeps_origin.then(|| Box::new(original)),
-            manual_actions: if keeps_origin {
-                erasure.manual_actions.clone()
-            } else {
-                Vec::new()
-            },
+            original: Some(Box::new(original)),
+            manual_actions: erasure.manual_actions.clone(),
             ..EraseRequest::default()
         };
         match self {
@@ -428,7 +420,7 @@ impl Subject {
             Self::Number(number) => wish.number = Some(number),
             Self::Email(address) => wish.email = Some(address),
             Self::Unlinked(address, client) => {
-                wish = Self::at(&address).wish(erasure, keeps_origin);
+                wish = Self::at(&address).wish(erasure);
                 (wish.is_unlinked, wish.client) = (true, client);
             }
         }
@@ -495,7 +487,7 @@ mod tests {
             Command::Crm {
                 change: CrmChange::Erase(wish),
                 ..
-            } => wish.customer.clone(),
+            } => wish.original.as_ref().and(wish.customer.clone()),
             _ => None,
         });
         assert_eq!(
@@ -505,8 +497,12 @@ mod tests {
         assert!(carried.report[2].contains("customer renumbered"));
         assert_eq!(
             Vec::from_iter(carried.rows.iter().map(|row| row.0)),
-            [Table::Secret, Table::Erased]
+            [Table::Secret, Table::Erasure]
         );
+        let (_, (_, receipt)) = &carried.rows[1];
+        let receipt: ErasureRow = decode_row(receipt).expect("an erasure");
+        assert_eq!(receipt.original_id, Some(ErasureId::from_parts(5, 0)));
+        assert_eq!(receipt.confirmed_at, None);
     }
 
     #[test]
@@ -528,7 +524,6 @@ mod tests {
             later.visit_row(Table::Erased, b"", &encode_row(&row));
         }
         let mut search = Search::new(&later, &vault, SealKey::parse(&vault.export_key()).as_ref());
-        search.keeps_origin = true;
         search.sites.insert(tenant.clone(), Arc::default());
         for id in ["erased", "relative"] {
             search.visit(Table::Customer, id.as_bytes(), &customer(id, number(1)));

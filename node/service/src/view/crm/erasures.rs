@@ -53,10 +53,24 @@ pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
             .manual_actions
             .iter()
             .map(|action| manual_action(*action).to_owned())
+            .chain(postgres_backlog(state, row))
             .collect(),
         tables: erased_tables(&row.tables),
         original_id: row.original_id.map(|id| id.to_string()),
     }
+}
+
+/// A node's purge includes PostgreSQL, so only nodes that have not purged yet count.
+fn postgres_backlog(state: &State, row: &ErasureRow) -> Option<String> {
+    let is_behind = row.confirmed_at.is_none()
+        && state
+            .nodes
+            .values()
+            .filter(|node| row.index == 0 || node.host.wiped < row.index)
+            .flat_map(|node| &node.conditions)
+            .any(|alarm| alarm.code == code::REPORTING_POSTGRES);
+    let what = "PostgreSQL is unreachable or behind, and may still hold the person: see `strowger reporting status`";
+    is_behind.then(|| what.to_owned())
 }
 
 fn manual_action(action: ManualAction) -> &'static str {
@@ -143,6 +157,7 @@ mod tests {
     use strowger_core::cluster::host::{BackupStatus, HostReport};
     use strowger_core::crm::erasure::ErasedCounts;
     use strowger_core::ids::ErasureId;
+    use strowger_core::operations::condition::{NodeAlarm, Severity};
 
     use super::*;
 
@@ -200,6 +215,23 @@ mod tests {
         };
         state.erasures.insert(row.clone());
         (state, row)
+    }
+
+    #[test]
+    fn a_postgres_outage_is_on_the_receipt() {
+        let (mut state, row) = state();
+        assert!(erasure(&state, &row).elsewhere.is_empty());
+        let mut node = state.nodes.get(&NodeId(2)).expect("a node").clone();
+        node.conditions.push(NodeAlarm {
+            code: code::REPORTING_POSTGRES.to_owned(),
+            key: String::new(),
+            severity: Severity::Warning,
+            what: String::new(),
+            next: String::new(),
+            since: TimeMs(0),
+        });
+        state.nodes.insert(node);
+        assert!(erasure(&state, &row).elsewhere[0].contains("PostgreSQL"));
     }
 
     #[test]
