@@ -55,7 +55,8 @@ pub struct BackupOptions {
 /// disk. In a folder of backups, old ones are removed only then.
 ///
 /// # Errors
-/// [`code::BACKUP_FAILED`], or the node's own error. No folder is left under the name.
+/// [`code::BACKUP_FAILED`], or the node's own error. No folder is left under the name, unless the backup only lacks
+/// attachments.
 pub fn backup(options: &BackupOptions) -> Result<(), OperatorError> {
     runtime::run(take_and_prune(options))
 }
@@ -81,7 +82,9 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
             ),
             error => unreadable(data, &error),
         })?;
-        return take(Source::Stopped(data, store), options, &options.to).await;
+        return take(Source::Stopped(data, store), options, &options.to)
+            .await?
+            .check(&options.to);
     }
     let config = NodeConfig::load(&options.config)?;
     let Some(keep) = options.keep else {
@@ -93,7 +96,7 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
             Err(_) if !config.data.join("store").exists() => Source::Running(&config),
             Err(error) => return Err(unreadable(&config.data, &error)),
         };
-        take(source, options, &options.to).await?;
+        let omitted = take(source, options, &options.to).await?;
         let place = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
         let taken = RetainedBackup {
             at,
@@ -101,7 +104,9 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
             keep: 0,
         };
         backup_status::record_attempt(&config.data, Ok(vec![taken]));
-        return Ok(());
+        return omitted
+            .check(&options.to)
+            .inspect_err(|fault| backup_status::record_attempt(&config.data, Err(fault)));
     };
     let place = series::backup_path(&options.to, jiff::Timestamp::now());
     let taken = take(Source::Running(&config), options, &place).await;
@@ -110,10 +115,17 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
     if let Some(fault) = taken.as_ref().err().filter(|_| by_timer) {
         backup_status::record_attempt(&config.data, Err(fault));
     }
-    taken?;
+    let complete = taken?.check(&place);
+    // Older backups may have the only copy of a missing attachment. The bound keeps the disk from filling up.
+    let keep = if complete.is_ok() {
+        keep
+    } else {
+        keep.saturating_mul(2)
+    };
     let pruned = series::prune(&options.to, usize::from(keep), &place);
     let folder = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
     backup_status::record_attempt(&config.data, Ok(series::list_retained(&folder, keep)));
+    complete.inspect_err(|fault| backup_status::record_attempt(&config.data, Err(fault)))?;
     pruned.map_err(|error| {
         let what = format!("backup succeeded, but old backups could not be deleted: {error}");
         let next = "delete them manually";
@@ -121,7 +133,11 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
     })
 }
 
-async fn take(source: Source<'_>, options: &BackupOptions, to: &Path) -> Result<(), OperatorError> {
+async fn take(
+    source: Source<'_>,
+    options: &BackupOptions,
+    to: &Path,
+) -> Result<OmittedFiles, OperatorError> {
     let refused = |what: String| {
         let next = "specify a new directory on a disk with enough free space";
         OperatorError::new(code::BACKUP_FAILED, what, next).at(to.display().to_string())
@@ -204,7 +220,7 @@ async fn take(source: Source<'_>, options: &BackupOptions, to: &Path) -> Result<
         to.display()
     );
     left_out.tell();
-    Ok(())
+    Ok(left_out)
 }
 
 /// Files that a backup lacks, although its rows refer to them.
@@ -221,14 +237,21 @@ pub(crate) struct OmittedFiles {
 }
 
 impl OmittedFiles {
-    /// Says so on standard error.
-    fn tell(self) {
-        if self.attachments > 0 {
-            eprintln!(
-                "warning: {} attachments are not included: no reachable node has an intact copy",
-                self.attachments
-            );
+    /// Fails if the backup in `directory` lacks attachments.
+    fn check(self, directory: &Path) -> Result<(), OperatorError> {
+        if self.attachments == 0 {
+            return Ok(());
         }
+        let what = format!(
+            "the backup is incomplete: {} attachments are not included, because no intact copy is reachable",
+            self.attachments
+        );
+        let next = "the rest is kept and restorable; start all nodes and retry, or see `strowger explain SW1177`";
+        Err(OperatorError::new(code::BACKUP_FAILED, what, next).at(directory.display().to_string()))
+    }
+
+    /// Reports omitted audio on standard error.
+    fn tell(self) {
         if self.recordings > 0 {
             eprintln!(
                 "the audio of {} call recordings is not included: add --recordings to include it",

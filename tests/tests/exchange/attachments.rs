@@ -154,6 +154,12 @@ fn every_kind_of_backup_restores_attachments() {
             .arg(file.with_file_name("data")),
     );
     assert!(code == 1 && report.contains(&in_base.id), "{report}");
+    let incomplete = offsite.path("incomplete");
+    fails(
+        verb("backup", &file, &["--to", text(&incomplete)]),
+        &["SW0112", "1 attachments are not included"],
+    );
+    assert!(incomplete.join("manifest.json").exists());
     succeeds(offsite.restore("deleted", &["--until-entry", &entry]));
     let node = offsite.path("deleted/node.toml");
     let restored = Daemon::run(&node, 1);
@@ -240,15 +246,12 @@ fn a_new_node_fetches_attachments_and_reports_lost_ones() {
         .download("/v1/person/data?number=ben@example.org")
         .expect("a ZIP file");
     assert!(String::from_utf8_lossy(&export).contains("a.json.MISSING.txt"));
-    let output = succeeds(verb(
-        "backup",
-        &first,
-        &["--to", text(&cluster.dir().join("backup"))],
-    ));
-    assert!(
-        output.contains("1 attachments are not included"),
-        "{output}"
+    let backup = cluster.dir().join("backup");
+    fails(
+        verb("backup", &first, &["--to", text(&backup)]),
+        &["SW0112", "1 attachments are not included"],
     );
+    assert!(backup.join("manifest.json").exists());
 
     let second = node_file(&cluster.dir().join("n2"), 2);
     succeeds(verb("join", &second, &["--token", &invite(&api).0]));
