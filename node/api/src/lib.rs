@@ -570,6 +570,9 @@ pub enum Action {
     NodeRemove {
         /// Node.
         node: String,
+        /// Removes it even if the remaining nodes lack attachments.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        force: bool,
     },
     /// Temporarily overrides business hours.
     HoursOverride {

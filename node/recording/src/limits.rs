@@ -92,3 +92,6 @@ pub const ATTACHMENT_HEDGE_DELAY: Duration = Duration::from_secs(2);
 
 /// The time for one replica: the largest attachment at about 300 kB/s.
 pub const ATTACHMENT_REPLICA_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// How long a peer may take to compare its attachment files with the rows. Below the CLI's request timeout.
+pub const ATTACHMENT_CHECK_TIMEOUT: Duration = Duration::from_secs(8);

@@ -231,6 +231,21 @@ fn attachments_survive_a_node_and_are_erased_from_it() {
     kept.assert_served(&cluster.api(2));
     assert!(kept.is_on(&nodes[1]));
     kept.wait_on(&nodes[2]);
+
+    // The stopped node has the only replica.
+    cluster.kill(3);
+    eventually(SOON, "the node is down", || {
+        (cluster.api(1).get("/v1/nodes/3").ok()?.json["state"] == "down").then_some(())
+    });
+    for node in &nodes[..2] {
+        fs::remove_file(kept.path(node)).expect("stored");
+    }
+    eventually(SOON, "the removal is refused", || {
+        let (code, _, error) = cluster.command(&["node", "remove", "3"]);
+        assert_ne!(code, 0);
+        error.contains("1 missing").then_some(())
+    });
+    succeeds(cluster.command(&["node", "remove", "3", "--force"]));
     assert_eq!(cluster.panics(), Vec::<Value>::new());
 }
 

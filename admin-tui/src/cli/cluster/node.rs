@@ -52,7 +52,7 @@ pub enum NodeVerb {
     Remove {
         /// Node ID, such as `2` or `node_2`
         id: String,
-        /// Remove the node even if it has active calls
+        /// Remove the node even if it has active calls, or the remaining nodes lack attachments
         #[arg(long)]
         force: bool,
     },
@@ -125,6 +125,7 @@ fn remove(session: &Session, id: &str, force: bool) -> Result<Exit, Failure> {
     }
     session.act(Action::NodeRemove {
         node: id.to_owned(),
+        force,
     })
 }
 

@@ -77,11 +77,12 @@ pub async fn command(
     let action = forwarding::normalise_action(&reader, action).await;
     reader.permit_forward(&action)?;
     let action = normalise_transfer(&reader, action).await?;
+    let force = matches!(action, api::Action::NodeRemove { force: true, .. });
     let action = wanted(action, reader.now())?;
     if let Action::Forget { node } = action {
         // The group is changed before the command below could refuse a revoked token.
         reader.audit().await?;
-        remove(&*Unscoped::from_reader(&reader)?, node).await?;
+        remove(&*Unscoped::from_reader(&reader)?, node, force).await?;
     }
     let parked = match &action {
         Action::Park { call, .. } => Some(*call),
@@ -243,7 +244,7 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
             node: node(id)?,
             on: false,
         },
-        api::Action::NodeRemove { node: id } => Action::Forget { node: node(id)? },
+        api::Action::NodeRemove { node: id, .. } => Action::Forget { node: node(id)? },
         api::Action::HoursOverride {
             open: Some(_),
             for_s: None,

@@ -3,6 +3,7 @@
 //! Invariants: a file is written only after its row is committed, so one without a row is garbage once the log entry of
 //! its id is applied. A row gets its hash only after a majority of the voters has synced the file.
 
+mod coverage;
 mod store;
 mod transfer;
 mod upload;

@@ -23,6 +23,8 @@ pub enum AttachmentRequest {
     Read(AttachmentId, u64),
     /// Pulls the file from the sender, and responds once it is synced.
     Replicate(AttachmentFile),
+    /// Fails unless the node has all files up to this log index.
+    CheckComplete(u64),
 }
 
 impl Attachments {
@@ -34,6 +36,10 @@ impl Attachments {
         let request: AttachmentRequest =
             encoding::decode(body).map_err(|_| "unreadable request")?;
         let response = match request {
+            AttachmentRequest::CheckComplete(index) => {
+                self.check_complete(index).await?;
+                Ok(Vec::new())
+            }
             AttachmentRequest::Read(id, offset) => {
                 self.on_disk(move |own| own.store.piece(id, offset)).await
             }
@@ -150,7 +156,7 @@ impl Attachments {
         Ok(blocking(move || file.matches(&content).then_some(content)).await)
     }
 
-    async fn call(
+    pub(super) async fn call(
         &self,
         node: NodeNumber,
         request: AttachmentRequest,

@@ -8,7 +8,6 @@ use strowger_actors::wake::WakeReader;
 use strowger_core::conversation::AttachmentFile;
 use strowger_core::ids::{AttachmentId, NodeId};
 use strowger_core::ports::Table;
-use strowger_core::scan::scan_all;
 use strowger_core::state::Wake;
 use strowger_platform::fault::code;
 use strowger_recording::limits::SCRUB_PAUSE;
@@ -94,15 +93,10 @@ struct Orphan {
 impl AttachmentSync {
     /// Compares all rows with the directory, by name and size.
     async fn rescan(&mut self) {
-        let rows = self.context.cluster.rows();
-        let scan = self.context.attachments.on_disk(move |attachments| {
-            let missing: Vec<AttachmentId> = scan_all(&*rows, Table::Attachment, Vec::new(), None)
-                .filter_map(|(_, row)| AttachmentFile::from_row(&row))
-                .filter(|file| attachments.store().file_size(file.id) != Some(file.bytes))
-                .map(|file| file.id)
-                .collect();
-            (missing, attachments.orphans())
-        });
+        let scan = self
+            .context
+            .attachments
+            .on_disk(|own| (own.missing(), own.orphans()));
         let (missing, orphans) = scan.await;
         self.queue.extend(missing);
         match orphans {

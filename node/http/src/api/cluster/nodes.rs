@@ -96,7 +96,11 @@ async fn all_nodes(context: &NodeContext) -> Vec<api::Node> {
 }
 
 /// Removes a node that is down from the Raft group, before the state deletes it.
-pub(crate) async fn remove(context: &NodeContext, node: NodeId) -> Result<(), ApiError> {
+pub(crate) async fn remove(
+    context: &NodeContext,
+    node: NodeId,
+    force: bool,
+) -> Result<(), ApiError> {
     let up = context
         .state
         .read()
@@ -106,6 +110,12 @@ pub(crate) async fn remove(context: &NodeContext, node: NodeId) -> Result<(), Ap
     if up {
         let what = format!("{node} is up");
         let next = "drain it and stop its daemon before removing it";
+        return Err(ApiError::new(code::REFUSED, what, next));
+    }
+    if !force && let Err(why) = context.attachments.check_removal(node.0).await {
+        let what = format!("{node} may hold attachments that the remaining nodes lack ({why})");
+        let next =
+            "start it if possible, and retry once SW1176 has cleared; --force accepts the loss";
         return Err(ApiError::new(code::REFUSED, what, next));
     }
     match context.cluster.remove(node.0).await {

@@ -1,0 +1,74 @@
+//! Checks that the cluster can give up a node's attachment files.
+
+use strowger_cluster::Liveness;
+use strowger_core::conversation::AttachmentFile;
+use strowger_core::ids::{AttachmentId, NodeId};
+use strowger_core::ports::{NodeNumber, Table};
+use strowger_core::scan::scan_all;
+use tokio::task::JoinSet;
+
+use super::{AttachmentRequest, Attachments};
+use crate::limits;
+
+impl Attachments {
+    /// The files that this node lacks, by name and size. Blocks.
+    pub fn missing(&self) -> Vec<AttachmentId> {
+        let rows = self.cluster.rows();
+        scan_all(&*rows, Table::Attachment, Vec::new(), None)
+            .filter_map(|(_, row)| AttachmentFile::from_row(&row))
+            .filter(|file| self.store.file_size(file.id) != Some(file.bytes))
+            .map(|file| file.id)
+            .collect()
+    }
+
+    /// Verifies that every live member except `leaving` has all files.
+    ///
+    /// # Errors
+    /// Names a node that lacks some, or does not respond.
+    pub async fn check_removal(&self, leaving: NodeNumber) -> Result<(), String> {
+        let members = self.cluster.members();
+        // Below feature level 3 there are no files, and peers may not know the request.
+        if members.iter().all(|member| member.node != leaving)
+            || !self.on_disk(Self::has_files).await
+        {
+            return Ok(());
+        }
+        let applied = *self.cluster.applied().borrow();
+        let mut checks = JoinSet::new();
+        for member in members {
+            let (own, node) = (self.clone(), member.node);
+            if node == self.cluster.node() {
+                checks.spawn(async move {
+                    own.check_complete(applied)
+                        .await
+                        .map_err(|why| format!("{}: {why}", NodeId(node)))
+                });
+            } else if node != leaving && !matches!(member.liveness, Liveness::Dead { .. }) {
+                let request = AttachmentRequest::CheckComplete(applied);
+                checks.spawn(async move {
+                    own.call(node, request, limits::ATTACHMENT_CHECK_TIMEOUT)
+                        .await
+                        .map(drop)
+                });
+            }
+        }
+        checks.join_all().await.into_iter().collect()
+    }
+
+    /// Fails unless this node has all files, at least up to the log entry `index`.
+    pub(super) async fn check_complete(&self, index: u64) -> Result<(), String> {
+        if !self.cluster.wait_applied(index).await {
+            return Err("still catching up".to_owned());
+        }
+        match self.on_disk(Self::missing).await.len() {
+            0 => Ok(()),
+            missing => Err(format!("{missing} missing")),
+        }
+    }
+
+    fn has_files(&self) -> bool {
+        let rows = self.cluster.rows();
+        let mut stored = scan_all(&*rows, Table::Attachment, Vec::new(), None);
+        stored.any(|(_, row)| AttachmentFile::from_row(&row).is_some())
+    }
+}
