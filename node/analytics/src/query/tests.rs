@@ -1,4 +1,4 @@
-//! The sandbox and its views, on three calls.
+//! The sandbox and its views.
 
 use rusqlite::Connection;
 use serde_json::json;
@@ -22,6 +22,11 @@ fn run(job: &Job) -> Result<Rows, QueryError> {
         r#"CREATE TABLE _feed (is_complete);
         INSERT INTO calls (_id, _queues, from_number, call_data) VALUES
             (1, 'a', '+493011115678', '{"pin":"x"}'), (20, 'b,a', '+493022225678', NULL), (30, 'b', '+493022225678', NULL);
+        INSERT INTO outcomes (_id, _queues, _routed_queues, client, queue, customer_id) VALUES
+            (40, 'x,y', 'x,y', 'acme', 'x', 'C1'), (40, 'x,y', 'x,y', 'acme', 'y', 'C1'),
+            (40, 'x,y', 'x,y', 'acme', NULL, 'C1'), (50, 'y', 'y', 'beta', 'y', 'C2');
+        INSERT INTO queue_visits (_id, _queues, _routed_queues, client, queue)
+            SELECT _id, _queues, _routed_queues, client, queue FROM outcomes WHERE queue NOT NULL;
         INSERT INTO agent_states (agent, started_at, ended_at) VALUES
             ('a', '1970-01-01 00:00:00.009', '1970-01-01 00:00:00.015'),
             ('a', '1970-01-01 00:00:00.010', '1970-01-01 00:00:00.015')"#,
@@ -153,5 +158,38 @@ fn percentiles_interpolate_and_ignore_null() {
     assert_eq!(
         rows(&Viewer::default(), sql),
         json!([[2.5, 3.25, null, -2.0, 8.0]])
+    );
+}
+
+/// The viewer of queue `y`, or of the client that owns it.
+fn scoped(client: Option<&str>) -> Viewer {
+    let mut filter = RowFilter::default();
+    filter.queues.add("y", [0], |_| true);
+    if let Some(name) = client {
+        filter
+            .client
+            .get_or_insert_default()
+            .add(name, [0], |_| true);
+    }
+    Viewer {
+        filters: vec![filter],
+        ..Viewer::default()
+    }
+}
+
+#[test]
+fn each_part_of_a_transferred_call_counts_for_its_own_queue() {
+    for client in [None, Some("beta")] {
+        for table in ["queue_visits", "outcomes"] {
+            let sql = format!("SELECT queue, count(*) FROM {table} GROUP BY 1");
+            assert_eq!(rows(&scoped(client), &sql), json!([["y", 2]]), "{table}");
+        }
+    }
+    assert_eq!(
+        rows(
+            &scoped(Some("beta")),
+            "SELECT client, customer_id FROM outcomes ORDER BY 2"
+        ),
+        json!([["beta", null], ["beta", "C2"]])
     );
 }

@@ -100,6 +100,11 @@ impl NameRanges {
         self.0.insert(name.to_owned(), ranges);
     }
 
+    /// Empty if it has none.
+    pub(super) fn first_name(&self) -> &str {
+        self.0.keys().next().map_or("", String::as_str)
+    }
+
     /// True if a name is in scope from `first` to `last`, inclusive.
     pub(super) fn covers(&self, name: &str, first: u64, last: u64) -> bool {
         let mut ranges = self.0.get(name).into_iter().flatten();

@@ -50,16 +50,11 @@ pub(super) fn for_viewer(viewer: &Viewer) -> (String, Vec<NameRanges>) {
             true => String::new(),
             false => format!("WHERE ({})", conditions.join(") AND (")),
         };
-        let client = viewer.filters.iter().find(|filter| filter.client.is_some());
-        let value = |column: &Column| match client {
-            // A client's agent may once have been lent to another client's queue.
-            Some(filter) if table.scope == Scope::AgentTime && column.name == "queue" => {
-                format!(
-                    "iif({}, t.queue, NULL)",
-                    sets.any(&filter.queues, "t.queue", NOW)
-                )
-            }
-            _ => masked(column, &viewer.masking),
+        let value = |column: &Column| {
+            let shown = masked(column, &viewer.masking);
+            viewer.filters.iter().fold(shown, |shown, filter| {
+                sets.for_client(table.scope, column, filter, shown)
+            })
         };
         sql += &view(
             table,
@@ -116,8 +111,16 @@ impl Sets {
         let queues = &filter.queues;
         Some(match (scope, &filter.client) {
             (Scope::Contact, None) => self.any(queues, "t._queues", "t._id"),
-            (Scope::Contact, Some(client)) => self.owned(client, queues, "t._routed_queues"),
-            (Scope::Score, None) => self.any(queues, "t.queue", "t._id"),
+            (Scope::Segment, None) => self.any(queues, "coalesce(t.queue, t._queues)", "t._id"),
+            (Scope::Contact | Scope::Segment, Some(client)) => {
+                self.owned(client, queues, "t._routed_queues")
+            }
+            (Scope::QueuePart, Some(client)) => [
+                self.any(queues, "t.queue", "t._id"),
+                self.owned(client, queues, "t._routed_queues"),
+            ]
+            .join(" OR "),
+            (Scope::QueuePart | Scope::Score, None) => self.any(queues, "t.queue", "t._id"),
             (Scope::Score, Some(client)) => self.any(client, "t.client", "t._id"),
             (Scope::Case, None) => {
                 let changed = "(SELECT coalesce(c.closed_at, c.updated_at) FROM main.cases c WHERE c.case_id = t.case_id)";
@@ -142,6 +145,34 @@ impl Sets {
             // They belong to no queue. `Viewer` hides them from a scoped login.
             (Scope::Customer, None) | (Scope::Unscoped, _) => return None,
         })
+    }
+
+    /// Hides what is not the client's own in a row that it sees.
+    fn for_client(
+        &mut self,
+        scope: Scope,
+        column: &Column,
+        filter: &RowFilter,
+        value: String,
+    ) -> String {
+        let Some(client) = &filter.client else {
+            return value;
+        };
+        let is_shown = match (scope, column.name) {
+            // A client's agent may once have been lent to another client's queue.
+            (Scope::AgentTime, "queue") => self.any(&filter.queues, "t.queue", NOW),
+            // A shared contact may be billed to another client, and have that client's campaign and customer.
+            (Scope::QueuePart, "client") => {
+                return format!("'{}'", client.first_name().replace('\'', "''"));
+            }
+            (Scope::QueuePart, name)
+                if name == "campaign" || column.sensitivity != Sensitivity::Plain =>
+            {
+                self.owned(client, &filter.queues, "t._routed_queues")
+            }
+            _ => return value,
+        };
+        format!("iif({is_shown}, {value}, NULL)")
     }
 
     fn owned(&mut self, client: &NameRanges, queues: &NameRanges, column: &str) -> String {

@@ -20,7 +20,7 @@ use super::{Projector, Row, queue_visits};
 
 contact_table! {
     /// One row per finished call: the CDR. A transferred call is still one row.
-    CALLS "calls" from [Cdr], [
+    CALLS "calls" from [Cdr], Contact, [
         on ["call_id"], on ["started_at"], on ["local_date"],
         sparse ["customer_number"], sparse ["customer_id"], sparse ["merged_from"]
     ];
@@ -118,7 +118,7 @@ contact_table! {
 
 contact_table! {
     /// The timeline of each call. Segments overlap: a caller is in the queue while an agent's phone rings.
-    CALL_SEGMENTS "call_segments" from [Cdr], [on ["call_id"], on ["started_at"]];
+    CALL_SEGMENTS "call_segments" from [Cdr], Segment, [on ["call_id"], on ["started_at"]];
     fn segment_row(contact: &Contact<'_>, cdr: &CdrRow, sequence: u32, segment: &TimelineSegment<'_>) {
         /// The call.
         call_id: Text = contact.id,

@@ -33,7 +33,7 @@ pub(super) struct Contact<'r> {
 
 contact_table! {
     /// The final outcomes (disposition codes) of calls and closed conversations. A transferred call has one per agent.
-    OUTCOMES "outcomes" from [Cdr, ClosedConversation], [on ["contact_id"], on ["started_at"]];
+    OUTCOMES "outcomes" from [Cdr, ClosedConversation], QueuePart, [on ["contact_id"], on ["started_at"]];
     fn outcome_row(contact: &Contact<'_>, outcome: &str, agent: Option<&AgentId>, queue: Option<&QueueName>, is_last: bool) {
         /// The `call_id` or `conversation_id`.
         contact_id: Text = contact.id,
@@ -68,7 +68,7 @@ contact_table! {
 
 contact_table! {
     /// Post-call and post-chat surveys with at least one answer. Campaign surveys are in `leads.answers`.
-    SURVEYS "surveys" from [Cdr, Conversation, ClosedConversation], [on ["contact_id"], on ["started_at"]];
+    SURVEYS "surveys" from [Cdr, Conversation, ClosedConversation], QueuePart, [on ["contact_id"], on ["started_at"]];
     fn survey_row(contact: &Contact<'_>, survey: &Survey) {
         /// The `call_id` or `conversation_id`.
         contact_id: Text = contact.id,

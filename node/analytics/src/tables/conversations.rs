@@ -10,7 +10,7 @@ use super::{Projector, Row};
 
 contact_table! {
     /// One row per chat, e-mail thread, SMS thread or fax, open or closed. A reopened one keeps its row.
-    CONVERSATIONS "conversations" from [Conversation, ClosedConversation], [
+    CONVERSATIONS "conversations" from [Conversation, ClosedConversation], Contact, [
         on ["conversation_id"], on ["started_at"], sparse ["customer_id"], sparse ["merged_from"]
     ];
     fn conversation_row(contact: &Contact<'_>, row: &ConversationRow) {

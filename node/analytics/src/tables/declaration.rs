@@ -80,6 +80,10 @@ pub enum Sensitivity {
 pub enum Scope {
     /// A call or conversation: `_id`, `client`, and the comma-separated `_queues` and `_routed_queues`.
     Contact,
+    /// The part of one that counts for a single queue: the same columns, and `queue`.
+    QueuePart,
+    /// A call's segment, which follows the call unless it has a `queue`.
+    Segment,
     /// A quality score: `_id`, `client` and `queue`.
     Score,
     /// A campaign's history: `_id` and `campaign`.

@@ -37,12 +37,12 @@ macro_rules! table {
 macro_rules! contact_table {
     (
         $(#[doc = $doc:literal])+
-        $table:ident $name:literal from $sources:tt, $indexes:tt;
+        $table:ident $name:literal from $sources:tt, $scope:ident, $indexes:tt;
         fn $build:ident($contact:ident: $($parameter:tt)*) { $($column:tt)+ }
     ) => {
         table! {
             $(#[doc = $doc])+
-            $table $name from $sources, Contact, $indexes;
+            $table $name from $sources, $scope, $indexes;
             fn $build($contact: $($parameter)*) {
                 $($column)+
                 /// The client that is billed.

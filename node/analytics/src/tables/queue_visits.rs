@@ -14,7 +14,7 @@ use super::{Projector, Row};
 contact_table! {
     /// One row each time a finished call entered a queue, so overflows and transfers add rows. Use it for service level,
     /// ASA, AHT and abandonment.
-    QUEUE_VISITS "queue_visits" from [Cdr], [on ["call_id"], on ["started_at"]];
+    QUEUE_VISITS "queue_visits" from [Cdr], QueuePart, [on ["call_id"], on ["started_at"]];
     fn visit_row(contact: &Contact<'_>, projector: &Projector, cdr: &CdrRow, visit: &Visit<'_>) {
         /// The call.
         call_id: Text = contact.id,
@@ -59,6 +59,8 @@ contact_table! {
         wrap_up_s: Real = seconds(visit.tally.wrap_ms),
         /// The agent transferred the caller.
         is_transferred: Boolean = visit.tally.transfers > 0,
+        /// True for the call's last visit.
+        is_last: Boolean = visit.is_last,
     }
 }
 
