@@ -27,6 +27,7 @@ fn run(job: &Job) -> Result<Rows, QueryError> {
             (40, 'x,y', 'x,y', 'acme', NULL, 'C1'), (50, 'y', 'y', 'beta', 'y', 'C2');
         INSERT INTO queue_visits (_id, _queues, _routed_queues, client, queue)
             SELECT _id, _queues, _routed_queues, client, queue FROM outcomes WHERE queue NOT NULL;
+        INSERT INTO cases (_id, client, customer_number, _has_own_number) VALUES (60, 'beta', '+491', 0), (70, 'beta', '+492', 1);
         INSERT INTO agent_states (agent, started_at, ended_at) VALUES
             ('a', '1970-01-01 00:00:00.009', '1970-01-01 00:00:00.015'),
             ('a', '1970-01-01 00:00:00.010', '1970-01-01 00:00:00.015')"#,
@@ -192,4 +193,10 @@ fn each_part_of_a_transferred_call_counts_for_its_own_queue() {
         ),
         json!([["beta", null], ["beta", "C2"]])
     );
+}
+
+#[test]
+fn a_client_sees_no_callback_number_from_a_customer_record() {
+    let sql = "SELECT customer_number FROM cases ORDER BY 1";
+    assert_eq!(rows(&scoped(Some("beta")), sql), json!([[null], ["+492"]]));
 }

@@ -161,6 +161,8 @@ impl Sets {
         let is_shown = match (scope, column.name) {
             // A client's agent may once have been lent to another client's queue.
             (Scope::AgentTime, "queue") => self.any(&filter.queues, "t.queue", NOW),
+            // A client does not see the customer's record.
+            (Scope::Case, "customer_number") => "t._has_own_number".to_owned(),
             // A shared contact may be billed to another client, and have that client's campaign and customer.
             (Scope::QueuePart, "client") => {
                 return format!("'{}'", client.first_name().replace('\'', "''"));

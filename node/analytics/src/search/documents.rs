@@ -5,12 +5,14 @@ use strowger_core::call::LegRole;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::conversation::{ConversationRow, MessageId, read};
 use strowger_core::crm::{Case, Customer, Interaction, Record, lead};
+use strowger_core::number::E164;
 use strowger_core::ports::RowsRead;
 use strowger_core::recording::RecordingRow;
 use strowger_core::statistics::counted::DrillDownStat;
 use strowger_core::transcript::{Speaker, TranscriptRow};
 
 use super::terms::{Document, Field, Zone};
+use crate::tables::callback_number;
 
 /// A call's wrap-up notes.
 pub fn call_notes(row: &CdrRow) -> Vec<String> {
@@ -44,7 +46,7 @@ pub fn conversation_texts(rows: &dyn RowsRead, row: &ConversationRow) -> Vec<Str
 }
 
 /// A case's subject, notes, fields and callback number.
-pub fn case_texts(row: &Case) -> Vec<String> {
+pub fn case_texts(row: &Case, number: Option<E164>) -> Vec<String> {
     let notes = row.notes.iter().map(|note| &note.text);
     let texts = [&row.content.subject]
         .into_iter()
@@ -52,7 +54,7 @@ pub fn case_texts(row: &Case) -> Vec<String> {
         .chain(row.content.fields.values());
     texts
         .cloned()
-        .chain(row.content.number.map(|number| number.to_string()))
+        .chain(number.map(|number| number.to_string()))
         .collect()
 }
 
@@ -149,13 +151,13 @@ impl Document {
         document
     }
 
-    pub(super) fn case(row: &Case) -> Self {
+    pub(super) fn case(rows: &dyn RowsRead, row: &Case) -> Self {
         let mut document = Self::default();
         document.add_all(Field::Customer, &row.content.customer);
         document.add_all(Field::Client, &row.content.client);
         // The site decides which field is the product.
         document.add_all(Field::Product, row.content.fields.values());
-        document.add_texts(&case_texts(row));
+        document.add_texts(&case_texts(row, callback_number(rows, row)));
         document
     }
 

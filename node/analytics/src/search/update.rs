@@ -16,7 +16,7 @@ use super::terms::{Document, Field, Query};
 use crate::feed::Change;
 
 /// Raise it with any change of the terms, including the order of [`Field`]. The index is then rebuilt.
-const VERSION: u32 = 2;
+const VERSION: u32 = 3;
 
 /// The DDL of an empty index.
 pub(crate) fn schema() -> String {
@@ -63,7 +63,7 @@ pub(crate) fn update(
             let document = value
                 .as_deref()
                 .and_then(decode_row)
-                .map(|row| Document::case(&row));
+                .map(|row| Document::case(rows, &row));
             Collection::Cases.replace(db, trailing_id(key), document.as_ref())
         }),
         _ => Ok(()),

@@ -2,8 +2,11 @@
 
 use std::iter::once;
 
+use strowger_core::crm::customer::read_customer;
 use strowger_core::crm::{Case, Customer, Record};
 use strowger_core::ids::CallId;
+use strowger_core::number::E164;
+use strowger_core::ports::RowsRead;
 
 use super::value::{json_array, json_object, seconds};
 use super::{Projector, Row};
@@ -84,7 +87,7 @@ table! {
 table! {
     /// One row per case, open or closed.
     CASES "cases" from [Case], Case, [on ["case_id"], on ["opened_at"], sparse ["closed_at"], sparse ["customer_id"]];
-    fn case_row(projector: &Projector, row: &Case) {
+    fn case_row(projector: &Projector, rows: &dyn RowsRead, row: &Case) {
         /// The ID.
         case_id: Text = row.id,
         /// The case type.
@@ -101,8 +104,8 @@ table! {
         queue: Text = row.queue,
         /// The customer.
         customer_id: Text as Customer = row.content.customer,
-        /// The callback number.
-        customer_number: Text as Number = row.content.number,
+        /// The callback number: its own, or else the customer's main number.
+        customer_number: Text as Number = callback_number(rows, row),
         /// The custom fields.
         fields: Json as Content = row.content.fields,
         /// When it was first opened.
@@ -122,6 +125,7 @@ table! {
         /// The client.
         client: Text = row.content.client,
         _id: Integer = row.id.0,
+        _has_own_number: Boolean = row.content.number.is_some(),
     }
 }
 
@@ -152,9 +156,17 @@ pub(super) fn project_customer(row: &Customer) -> Vec<Row> {
     once(customer_row(row)).chain(segments).collect()
 }
 
-pub(super) fn project_case(projector: &Projector, row: &Case) -> Vec<Row> {
+pub(super) fn project_case(projector: &Projector, rows: &dyn RowsRead, row: &Case) -> Vec<Row> {
     let calls = row.calls.iter().map(|call| case_call_row(row, *call));
-    once(case_row(projector, row)).chain(calls).collect()
+    once(case_row(projector, rows, row)).chain(calls).collect()
+}
+
+/// A case's own number, or else its customer's main number.
+pub fn callback_number(rows: &dyn RowsRead, row: &Case) -> Option<E164> {
+    row.content.number.or_else(|| {
+        let customer = read_customer(rows, &row.tenant, row.content.customer.as_ref()?)?;
+        customer.profile.numbers.first().copied()
+    })
 }
 
 fn owner(row: &Case) -> Option<String> {

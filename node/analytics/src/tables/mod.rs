@@ -24,6 +24,7 @@ mod value;
 
 use strowger_core::ports::Table;
 
+pub use self::crm::callback_number;
 pub use self::declaration::{Column, Index, Scope, Sensitivity, TableDecl, Type};
 pub use self::projector::{
     Dependency, Projector, Row, SOURCES, UnreadableRow, dependents, is_projected,

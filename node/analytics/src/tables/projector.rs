@@ -124,7 +124,7 @@ impl Projector {
             Table::Task => leads::project(self, &read(value)?),
             Table::Customer => crm::project_customer(&read(value)?),
             Table::Record => vec![crm::record_row(self, &read(value)?)],
-            Table::Case => crm::project_case(self, &read(value)?),
+            Table::Case => crm::project_case(self, rows, &read(value)?),
             Table::Site if site::is_current(rows, key) => site::project(&read(value)?),
             _ => Vec::new(),
         })
@@ -159,6 +159,13 @@ pub fn dependents(table: Table, key: &[u8]) -> Vec<Dependency> {
                 (&conversations::CONVERSATIONS, "customer_id"),
                 (&conversations::CONVERSATIONS, "merged_from"),
             ],
+        ),
+        // A case may show its customer's number. The ID follows the tenant in the key.
+        Table::Customer => (
+            key.splitn(2, |byte| *byte == 0)
+                .nth(1)
+                .map(|id| String::from_utf8_lossy(id).into_owned()),
+            vec![(&crm::CASES, "customer_id")],
         ),
         // Reviews are stored newest first.
         Table::Review => (

@@ -8,6 +8,7 @@ use strowger_analytics::search::{
     Collection, Field, Query, SearchIndex, Zone, call_notes, case_texts, conversation_texts,
     transcript_texts,
 };
+use strowger_analytics::tables::callback_number;
 use strowger_api::{SearchHit, SearchKind, SearchPage, ops};
 use strowger_core::attribution::Attribution;
 use strowger_core::call::cdr::CdrRow;
@@ -490,7 +491,11 @@ impl Search<'_> {
             &agents,
             row.content.customer.as_ref(),
         )?;
-        self.matched(hit, case_texts(row))
+        let number = match self.reader.scope.is_client_scope() {
+            true => row.content.number,
+            false => callback_number(self.reader.rows(), row),
+        };
+        self.matched(hit, case_texts(row, number))
     }
 
     fn transcripts(&self, before: u128) -> Option<Source<'_>> {

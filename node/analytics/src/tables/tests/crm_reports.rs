@@ -1,12 +1,16 @@
 //! The standard reports on customers, records, cases and leads.
 
 use strowger_core::crm::case::{CaseChange, CaseEdit, CaseSpec, CaseState, NewCase};
+use strowger_core::crm::keys;
 use strowger_core::demo::{DOMAIN, SyntheticDay, SyntheticLead};
 use strowger_core::outbound::task::NewTask;
+use strowger_core::ports::Table;
 use strowger_core::site::CampaignSpec;
 use strowger_core::state::command::TaskChange;
 
 use super::*;
+use crate::search::{Collection, Query, SearchIndex};
+use crate::tables::dependents;
 
 #[test]
 fn churn_counts_buyers_who_have_lapsed_within_the_year() {
@@ -198,4 +202,24 @@ fn the_funnel_accounts_for_every_lead() {
         ["answered|3", "no_answer|4"]
     );
     projection::assert_as_declared(&centre);
+}
+
+#[test]
+fn a_case_without_a_number_has_that_of_its_customer() {
+    let mut site = site();
+    site.records.cases.insert("job".into(), CaseSpec::default());
+    let mut centre = Centre::new(site.clone());
+    let case = NewCase {
+        customer: Some("ann".into()),
+        ..NewCase::new("job".into())
+    };
+    centre.crm(CrmChange::Case(Box::new(CaseChange::Open(case))));
+    assert_eq!(centre.query("SELECT customer_number FROM cases"), [ANN]);
+
+    let db = backfill(&centre.0.copy.rows, &site).expect("a copy");
+    let index = SearchIndex::from_connection(db.into());
+    let found = index.ids(Collection::Cases, &Query::digits(ANN), 0..u64::MAX, true, 9);
+    assert_eq!(found.expect("indexed").len(), 1);
+    let key = keys::customer(&tenant(), &"ann".into());
+    assert_eq!(dependents(Table::Customer, &key)[0].value, "ann");
 }
