@@ -8,6 +8,7 @@ use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use strowger_core::crm::person::redact_numbers;
+use strowger_delivery::personal_reports::{delete_if_stale, last_erasure};
 use strowger_delivery::report_columns;
 use strowger_delivery::report_files::{TempReport, UNFINISHED, report_dir};
 use strowger_platform::erasure_marks::ErasedSubjects;
@@ -27,7 +28,12 @@ const BOM: &[u8] = b"\xef\xbb\xbf";
 pub fn erase(context: &NodeContext, erased: &ErasedSubjects) -> io::Result<usize> {
     let folder = report_dir(context);
     let mut changed = 0;
+    let erasure = last_erasure(&context.state.read());
     for path in files(&folder) {
+        if delete_if_stale(&path, erasure)? {
+            changed += 1;
+            continue;
+        }
         let made = TempReport(folder.join(format!("{UNFINISHED}{:016x}", rand::random::<u64>())));
         let ending = path.extension().and_then(|ending| ending.to_str());
         let has_changed = match ending {

@@ -25,7 +25,7 @@ use strowger_core::time::TimeMs;
 
 pub use self::error::QueryError;
 pub use self::sandbox::{execute, execute_on};
-pub use self::text::audit_text;
+pub use self::text::{audit_text, may_read_personal_data};
 pub use self::viewer::{Masking, NameRanges, RowFilter, Viewer};
 pub use self::views::{columns, tables};
 use crate::tables::format_time;

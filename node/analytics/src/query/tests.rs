@@ -200,3 +200,17 @@ fn a_client_sees_no_callback_number_from_a_customer_record() {
     let sql = "SELECT customer_number FROM cases ORDER BY 1";
     assert_eq!(rows(&scoped(Some("beta")), sql), json!([[null], ["+492"]]));
 }
+
+#[test]
+fn personal_columns_are_recognised_under_any_alias() {
+    for (sql, is_personal) in [
+        ("select/**/* from cases", true),
+        ("SELECT c.* FROM [Customers] c", true),
+        ("SELECT hex(\"FIELDS\" ->> 'street') x FROM customers", true),
+        ("SELECT customer_id AS x FROM calls", true),
+        ("SELECT queue, 2 * count(*) FROM calls GROUP BY 1", false),
+        ("SELECT * FROM queue_visits", false),
+    ] {
+        assert_eq!(may_read_personal_data(sql), is_personal, "{sql}");
+    }
+}

@@ -1,10 +1,10 @@
-//! A lexer for error messages and the audit trail. No access decision depends on it.
+//! A lexer for error messages, the audit trail and erasure. No access decision depends on it.
 
 use strowger_api::SQL_BYTES_MAX;
 use strowger_core::limits::AUDIT_TEXT_BYTES;
 
 use super::{QueryError, views};
-use crate::tables::TableDecl;
+use crate::tables::{Sensitivity, TableDecl};
 
 const QUOTES: [char; 5] = ['\'', '"', '`', '[', ']'];
 
@@ -36,6 +36,22 @@ pub fn audit_text(sql: &str) -> String {
         text.push('…');
     }
     text
+}
+
+/// True if a statement names a column with personal data, or has a wildcard that might select one.
+pub fn may_read_personal_data(sql: &str) -> bool {
+    let has_wildcard = tokens(sql)
+        .zip(tokens(sql).skip(1))
+        .any(|((_, before), (_, token))| {
+            token == "*"
+                && ["select", "distinct", "all", ",", "."]
+                    .iter()
+                    .any(|word| word.eq_ignore_ascii_case(before))
+        });
+    tables_in(sql).flat_map(views::columns).any(|column| {
+        column.sensitivity != Sensitivity::Plain
+            && (has_wildcard || find(sql, column.name).is_some())
+    })
 }
 
 fn is_declared(name: &str) -> bool {
@@ -106,7 +122,7 @@ pub(super) fn position(sql: &str, offset: usize) -> Option<String> {
 }
 
 /// The tokens with their offsets, without whitespace and comments.
-fn tokens(sql: &str) -> impl Iterator<Item = (usize, &str)> {
+pub(super) fn tokens(sql: &str) -> impl Iterator<Item = (usize, &str)> {
     let is_space = |letter: char| letter.is_whitespace() || letter == '\u{feff}';
     let is_word = |letter: char| letter.is_alphanumeric() || letter == '_';
     let mut offset = 0;

@@ -281,6 +281,7 @@ fn place(from: &Path, folder: &Path, file: &str, begins: &str) -> io::Result<()>
     let gone = own.len().saturating_sub(limits::REPORT_FILES_KEPT);
     for name in own.iter().take(gone) {
         std::fs::remove_file(folder.join(name))?;
+        strowger_delivery::personal_reports::unmark(folder, name);
     }
     Ok(())
 }

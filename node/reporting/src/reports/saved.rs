@@ -5,10 +5,13 @@ use std::sync::Arc;
 
 use serde_json::Value;
 use strowger_analytics::query::limits::TIMEOUT_MAX;
+use strowger_analytics::query::may_read_personal_data;
 use strowger_api::QueryResult;
 use strowger_core::ids::ReportName;
 use strowger_core::security::access::Role;
 use strowger_core::site::{PrivacyLevel, ReportFormat};
+use strowger_delivery::personal_reports;
+use strowger_delivery::report_files::report_dir;
 use strowger_delivery::spreadsheet::{Column, Kind, Sheet};
 use strowger_document::Document;
 use strowger_platform::masking::{HIDDEN, Mask};
@@ -45,7 +48,8 @@ pub(super) async fn render_file(
             site_language(&state),
         )
     };
-    // An erasure could not find a person in a stored file with arbitrary columns.
+    let erasure = personal_reports::last_erasure(&context.state.read());
+    // A stored file outlives the retention of its source rows.
     let is_stored = due.spec.folder.is_some();
     if is_stored {
         viewer.masking.numbers = PrivacyLevel::Nothing;
@@ -59,6 +63,15 @@ pub(super) async fn render_file(
         .map_err(|error| error.0.what)?;
     if is_stored {
         hide_customer_ids(&mut result);
+    }
+    if let Some(folder) = &due.spec.folder
+        && may_read_personal_data(&spec.sql)
+    {
+        let (folder, file) = (report_dir(context).join(folder), due.file());
+        tokio::task::spawn_blocking(move || personal_reports::mark(&folder, &file, erasure))
+            .await
+            .map_err(|why| why.to_string())?
+            .map_err(|why| format!("report directory: {why}"))?;
     }
     let format = due.spec.format;
     let made = if format == ReportFormat::Html {
