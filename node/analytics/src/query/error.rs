@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::nearest;
 
-use super::{Job, limits, text, views};
+use super::{Job, dialect, limits, text, views};
 
 /// A failed query.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,7 +72,9 @@ impl QueryError {
                     .and_then(|offset| text::position(&job.sql, offset));
                 let next = match suggestion(&what, &job.sql) {
                     Some(name) => format!("did you mean {name}?"),
-                    None => "correct the SQL; `strowger query --schema [TABLE]` lists tables and columns".to_owned(),
+                    None => dialect::equivalent(&what, &job.sql)
+                        .unwrap_or("correct the SQL; `strowger query --schema [TABLE]` lists tables and columns")
+                        .to_owned(),
                 };
                 Self::Invalid {
                     what,

@@ -1,5 +1,6 @@
 //! Untrusted, read-only SQL on the reporting database. `docs/internals/sql-sandbox.md` has the design.
 
+mod dialect;
 mod error;
 mod functions;
 pub mod limits;
@@ -23,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use strowger_core::time::TimeMs;
 
+pub use self::dialect::dialect_warnings;
 pub use self::error::QueryError;
 pub use self::sandbox::{execute, execute_on};
 pub use self::text::{audit_text, may_read_personal_data};

@@ -53,6 +53,8 @@ fn only_one_select_on_documented_tables_is_accepted() {
         ("SELECT\n'王', agnt FROM calls", "line 2, column 6"),
         ("SELECT * FROM cals", "did you mean calls?"),
         ("SELECT \"nothing\" FROM calls", "no such column"),
+        ("SELECT started_at::date FROM calls", "use date(x)"),
+        ("SELECT date_trunc('day', 1)", "start of month"),
         ("SELECT ?", "unknown parameter"),
         ("/**/ attach ':memory:' AS x", "read-only"),
         ("VACUUM INTO ':memory:'", "read-only"),
@@ -212,5 +214,17 @@ fn personal_columns_are_recognised_under_any_alias() {
         ("SELECT * FROM queue_visits", false),
     ] {
         assert_eq!(may_read_personal_data(sql), is_personal, "{sql}");
+    }
+}
+
+#[test]
+fn misleading_date_expressions_get_a_warning() {
+    for (sql, count) in [
+        ("SELECT CAST(min(x) AS Date)", 1),
+        ("SELECT x > '2026-12-31T00:00:00'", 1),
+        ("SELECT x > datetime('2026-12-31T00:00:00')", 0),
+        ("SELECT (SELECT '2026-12-31 00:00' AS date)", 0),
+    ] {
+        assert_eq!(dialect_warnings(sql).len(), count, "{sql}");
     }
 }

@@ -149,6 +149,7 @@ impl NodeContext {
                 ));
             }
             let complete = warnings.is_empty();
+            warnings.extend(query::dialect_warnings(&job.sql));
             if has_period && !rows.uses_period {
                 warnings.push(
                     "the period has no effect: the SQL uses neither :from nor :to".to_owned(),
