@@ -15,12 +15,18 @@ const TWO_DIGITS: &str = "ten eleven twelve thirteen fourteen fifteen sixteen se
 pub(super) const FILLERS: &str = "and then dash hyphen space thousand uh um er erm ah mm hmm ok okay yes yeah yep right sorry \
     百 千 嗯 啊 呃 哦 对 對 好 是 的 然 后 後";
 
+/// Chinese has no spaces, so only these keep the characters of two sentences from forming a word.
+const SENTENCE_ENDS: [char; 4] = ['。', '！', '？', '；'];
+
 /// Words to mask: the utterance and start of each, with its end and the number of asterisks.
 pub(super) type Masks = BTreeMap<(usize, usize), (usize, usize)>;
 
 /// A word or phrase. Case, punctuation and character width are ignored; a trailing `*` matches any word ending.
 #[derive(Clone, Debug)]
-pub struct Phrase(String);
+pub struct Phrase {
+    pattern: String,
+    spans_sentences: bool,
+}
 
 impl Phrase {
     /// `None` if the text has no letter or digit.
@@ -29,24 +35,38 @@ impl Phrase {
         if text.ends_with('*') {
             pattern.pop();
         }
-        (pattern.len() > 1).then_some(Self(pattern))
+        (pattern.len() > 1).then_some(Self {
+            pattern,
+            spans_sentences: text.contains(SENTENCE_ENDS),
+        })
     }
 
     /// Its folded tokens.
     pub fn words(&self) -> impl Iterator<Item = &str> {
-        self.0.split(' ').filter(|word| !word.is_empty())
+        self.pattern.split(' ').filter(|word| !word.is_empty())
     }
 
     /// True if its last word may continue.
     pub fn is_prefix(&self) -> bool {
-        !self.0.ends_with(' ')
+        !self.pattern.ends_with(' ')
     }
 
     /// The byte offset of its first occurrence in a text.
     pub fn find_in(&self, text: &str) -> Option<usize> {
         let normalised = format!(" {}", normalise(text));
-        let (before, _) = normalised.split_once(&self.0)?;
-        Some(tokens(text).get(before.matches(' ').count())?.start)
+        if !normalised.contains(&self.pattern) {
+            return None;
+        }
+        let words = tokens(text);
+        let mut starts = normalised
+            .match_indices(' ')
+            .zip(words.windows(self.words().count()));
+        starts.find_map(|((at, _), span)| {
+            let (start, end) = (span.first()?.start, span.last()?.end);
+            let is_match = normalised[at..].starts_with(&self.pattern)
+                && (self.spans_sentences || !text[start..end].contains(SENTENCE_ENDS));
+            is_match.then_some(start)
+        })
     }
 
     /// The terms of a search: words, and phrases in double quotes.
@@ -91,7 +111,7 @@ impl<'u> TranscriptTokens<'u> {
 
     /// The first utterance in which the phrase begins; the customer's before the agent's.
     pub fn find(&self, phrase: &Phrase) -> Option<&'u Utterance> {
-        let start = self.text.find(&phrase.0)? + 1;
+        let start = self.text.find(&phrase.pattern)? + 1;
         self.ends
             .iter()
             .find(|(end, _)| *end > start)
@@ -198,13 +218,18 @@ pub(super) fn tokens(text: &str) -> Vec<Range<usize>> {
     tokens
 }
 
-/// Lower case, with full-width forms as ASCII.
+/// Lower case, with full-width forms as ASCII and `ß` as `ss`.
 pub(super) fn fold(word: &str) -> impl Iterator<Item = char> {
     let narrow = word.chars().map(|letter| match letter {
         '！'..='～' => char::from_u32(u32::from(letter) - 0xfee0).unwrap_or(letter),
         _ => letter,
     });
-    narrow.flat_map(char::to_lowercase)
+    narrow
+        .flat_map(char::to_lowercase)
+        .flat_map(|letter| match letter {
+            'ß' => std::iter::repeat_n('s', 2),
+            _ => std::iter::repeat_n(letter, 1),
+        })
 }
 
 /// The folded tokens, each followed by a space.

@@ -192,3 +192,16 @@ fn ordinary_dates_and_numbers_are_not_masked() {
         assert_eq!(said, dialogue(text));
     }
 }
+
+#[test]
+fn phrases_fold_sharp_s_and_stay_within_a_chinese_sentence() {
+    for (query, text, offset) in [
+        ("strasse", "die Straße", Some(4)),
+        ("Straße", "STRASSE", Some(0)),
+        ("退款", "不退。款到", None),
+        ("退款", "退。款退款", Some(9)),
+        ("退。款", "不退。款到", Some(3)),
+    ] {
+        assert_eq!(Phrase::terms(query)[0].find_in(text), offset, "{text}");
+    }
+}

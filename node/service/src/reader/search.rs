@@ -374,9 +374,10 @@ impl Search<'_> {
             true => self.masked(withheld.redact(call_notes(row)))?,
             false => Vec::new(),
         };
-        let (mut snippet, mut is_note) = (None, self.wants(SearchKind::Note));
+        let (mut snippet, mut is_note) = (None::<(usize, String)>, self.wants(SearchKind::Note));
         for term in &self.request.terms {
-            if let Some(found) = term.snippet(&notes) {
+            let mut each = notes.chunks(1).enumerate();
+            if let Some(found) = each.find_map(|(index, note)| Some((index, term.snippet(note)?))) {
                 snippet.get_or_insert(found);
             } else if self.wants(SearchKind::Call)
                 && self
@@ -393,12 +394,23 @@ impl Search<'_> {
         } else {
             SearchKind::Call
         };
-        let hit = self.attributed(
+        let mut hit = self.attributed(
             kind,
             row.call.to_string(),
             row.attribution(),
             row.customer.as_ref(),
         )?;
+        let (index, snippet) = snippet.unzip();
+        // In the order of `call_notes`.
+        let mut written = row
+            .summary
+            .notes
+            .iter()
+            .filter(|note| !note.text.is_empty());
+        if let Some(agent) = index.and_then(|index| written.nth(index)?.agent.as_ref()) {
+            hit.agent = Some(agent.to_string());
+            hit.queue = row.attribution().queue_of(agent).map(ToString::to_string);
+        }
         let snippet = snippet.unwrap_or_else(|| {
             let cdr = reader.cdr(row, true);
             let parts = [
