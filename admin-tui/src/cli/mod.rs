@@ -296,11 +296,15 @@ impl Session {
 
     /// The time zone of the site. Without an answer times stay in UTC, and say so.
     fn zone(&self) -> TimeZone {
-        let cluster = self
-            .client
-            .call(ops::cluster_show().json())
-            .unwrap_or_default();
-        let zone = cluster.get("timezone").and_then(Value::as_str);
+        let response = match self.client.call(ops::cluster_show().json()) {
+            // Agents may not read the cluster.
+            Err(Failure::Answered {
+                status: Some(403), ..
+            }) => self.client.call(ops::session_show().json()),
+            other => other,
+        };
+        let body = response.unwrap_or_default();
+        let zone = body.get("timezone").and_then(Value::as_str);
         let zone = zone.and_then(|name| TimeZone::get(name).ok());
         zone.unwrap_or(TimeZone::UTC)
     }

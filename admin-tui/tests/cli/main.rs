@@ -178,6 +178,17 @@ fn a_list_in_each_form() {
 }
 
 #[test]
+fn times_are_local_without_access_to_the_cluster() {
+    let node = TinyNode::start(&[
+        ("GET /v1/agents", 200, AGENTS),
+        ("GET /v1/cluster", 403, REFUSED),
+        ("GET /v1/session", 200, r#"{"timezone":"Europe/Berlin"}"#),
+    ]);
+    let table = stdout(&node.run(&["agent", "list"]));
+    assert!(table.contains("2026-11-22 02:00:00+01"), "{table}");
+}
+
+#[test]
 fn each_outcome_has_its_exit_code() {
     let node = TinyNode::start(&[
         ("GET /v1/agents", 200, "[]"),
