@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 
 use strowger_api::LeadTreatment;
 
+use crate::dnc_text::mark_in;
 use crate::{cell, crm};
 
 /// VICIdial's system statuses of leads that are still to be worked, then plain words.
@@ -27,16 +28,14 @@ const DNC: &str = "dncl dncc dncw qdnc dnd dontcall dontcontact donotcallagain d
 const DNC_ALONE: &str =
     "nocall nocalls never stop remove suppress suppressed suppression tps ctps robinson gesperrt";
 
-/// Words after a phrase that restrict or negate it, as in "do not call before 5".
-const QUALIFIERS: &str = "before after until till between during on at in weekends mornings evenings today checked \
-    scrubbed scrub clear cleared clean ok no false vor nach";
+/// Values of a consent column that give no consent, besides a no.
+const NO_CONSENT: &str = "f revoked withdrawn denied declined refused expired pending missing notgiven widerrufen 不同意";
 
 /// Headings of a flag that permits calls.
-const CALLABLE: &str =
-    "callable oktocall cancall maycall callallowed allowcalls phoneoptin callconsent";
+const CALLABLE: &str = "callable oktocall cancall maycall callallowed allowcalls";
 
 /// Also narrows full-width letters, as a Chinese input method types them.
-fn fold(text: &str) -> String {
+pub(crate) fn fold(text: &str) -> String {
     let narrow = |letter: char| match letter {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(letter) - 0xfee0).unwrap_or(letter),
         _ => letter,
@@ -44,38 +43,30 @@ fn fold(text: &str) -> String {
     crate::fold(text).chars().map(narrow).collect()
 }
 
-fn is_in(words: &str, folded: &str) -> bool {
+pub(crate) fn is_in(words: &str, folded: &str) -> bool {
     words.split(' ').any(|word| word == folded)
 }
 
-fn dnc_phrases() -> impl Iterator<Item = &'static str> {
+pub(crate) fn dnc_phrases() -> impl Iterator<Item = &'static str> {
     crm::DO_NOT_CALL.split(' ').chain(DNC.split(' '))
 }
 
-fn is_dnc_phrase(folded: &str) -> bool {
+pub(crate) fn is_dnc_phrase(folded: &str) -> bool {
     static PHRASES: LazyLock<BTreeSet<&str>> = LazyLock::new(|| dnc_phrases().collect());
     PHRASES.contains(folded)
 }
 
 /// True if free text asks for no calls.
 pub fn mentions_dnc(text: &str) -> bool {
-    text.split([',', ';', '\n']).any(|clause| {
-        let words = clause.split(|char: char| !char.is_alphanumeric());
-        let words: Vec<String> = words.filter(|word| !word.is_empty()).map(fold).collect();
-        (0..words.len()).any(|start| {
-            let mut before = words[..start]
-                .iter()
-                .rev()
-                .filter(|word| !is_in("on the a", word));
-            !before
-                .next()
-                .is_some_and(|word| is_in("no not non kein", word))
-                && (start + 1..=words.len().min(start + 3)).any(|end| {
-                    is_dnc_phrase(&words[start..end].concat())
-                        && !words.get(end).is_some_and(|next| is_in(QUALIFIERS, next))
-                })
-        })
-    })
+    mark_in(text, true) == Some(Mark::Dnc)
+}
+
+/// What a cell says against calling its row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Mark {
+    /// The row is rejected until the user decides.
+    Doubtful,
+    Dnc,
 }
 
 /// What a status means; `None` if it is unknown.
@@ -101,7 +92,13 @@ pub enum DncColumn {
     Permission,
     /// By a phrase within its text.
     Notes,
-    /// By a cell that is only such a phrase, so that "DNC Holdings" is not one.
+    /// By a request beside the person's name.
+    Name,
+    /// Missing consent makes the row doubtful.
+    Consent,
+    /// A flag such as `Litigator` makes the row doubtful.
+    Risk,
+    /// By a cell that is only such a phrase. A request within other text is doubtful, and "DNC Holdings" is no mark.
     Other,
     /// It concerns another channel.
     Unrelated,
@@ -114,16 +111,30 @@ impl DncColumn {
         let has_any = |words: &str| words.split(' ').any(|word| folded.contains(word));
         let is_dnc =
             dnc_phrases().any(|phrase| folded.contains(phrase)) || is_in(DNC_ALONE, &folded);
+        let is_risk = mentions_dnc(heading)
+            || has_any("litigat litigious complainer revoked noconsent consentwithdrawn tcparisk");
+        let is_detail = has_any("date time url text language source note proof check scrub")
+            || ["id", "ip", "at"].iter().any(|end| folded.ends_with(end));
         if has_any("mail sms fax newsletter") && !has_any("call phone") {
             Self::Unrelated
         } else if is_dnc && !has_any("check scrub wash screen clear verif") {
             Self::Flag
         } else if is_in(CALLABLE, &folded) {
             Self::Permission
+        } else if is_risk && !is_dnc && !has_any("check scrub") {
+            Self::Risk
+        } else if has_any("consent optin optedin permissiontocall einwilligung 同意") && !is_detail
+        {
+            Self::Consent
         } else if has_any(
-            "comment note remark reason why tag flag status dispo phone bemerkung notiz 备注",
+            "comment note remark reason why tag flag status dispo phone bemerkung notiz kommentar notas comentario observaci 备注",
         ) {
             Self::Notes
+        } else if is_in(
+            "name fullname firstname lastname surname contact contactname customername vorname nachname nombre 姓名",
+            &folded,
+        ) {
+            Self::Name
         } else {
             Self::Other
         }
@@ -141,9 +152,39 @@ impl DncColumn {
             }
             Self::Permission => cell::parse_bool(text) == Some(false) || mentions_dnc(text),
             Self::Notes => mentions_dnc(text),
-            Self::Other => text.contains(char::is_alphabetic) && is_dnc_phrase(&fold(text)),
+            Self::Name => is_dnc_phrase(&fold(text)) || mark_in(text, false) == Some(Mark::Dnc),
+            Self::Other | Self::Consent | Self::Risk => {
+                text.contains(char::is_alphabetic) && is_dnc_phrase(&fold(text))
+            }
             Self::Unrelated => is_in(crm::DO_NOT_CALL, &fold(text)),
         }
+    }
+
+    /// Why an unmarked row must not be dialled without the user's decision, if this cell gives a reason.
+    pub fn doubt(self, heading: &str, text: &str) -> Option<String> {
+        let lacks_consent = || {
+            cell::parse_bool(text).map_or_else(
+                || {
+                    cell::is_placeholder(text)
+                        || is_in(NO_CONSENT, &fold(text))
+                        || mark_in(text, true).is_some()
+                },
+                |is_given| !is_given,
+            )
+        };
+        let what = match self {
+            Self::Consent if lacks_consent() => "no consent",
+            Self::Risk if Self::Flag.is_marked(text) => "compliance risk",
+            Self::Notes | Self::Permission | Self::Name | Self::Other
+                if mark_in(text, self == Self::Notes).is_some() =>
+            {
+                "possible do-not-call request"
+            }
+            _ => return None,
+        };
+        Some(format!(
+            "{what}: column \"{heading:.40}\" has \"{text:.80}\""
+        ))
     }
 }
 
@@ -169,8 +210,33 @@ mod tests {
     }
 
     #[test]
+    fn missing_consent_is_doubtful_but_no_mark() {
+        for (heading, text, expected) in [
+            ("TCPA Consent", "N", true),
+            ("phone_opt_in", "", true),
+            ("TCPA Consent", "Y", false),
+            ("Email consent", "N", false),
+            ("Litigator", "Y", true),
+            ("Litigator", "", false),
+            ("Name", "Ann Lee (DNC)", true),
+            ("Name", "DNC Logistics", false),
+            ("Company", "DNC Logistics", false),
+            ("address3", "take me off your list", true),
+        ] {
+            let column = DncColumn::of(heading);
+            assert!(!column.is_marked(text), "{heading}: {text}");
+            assert_eq!(
+                column.doubt(heading, text).is_some(),
+                expected,
+                "{heading}: {text}"
+            );
+        }
+    }
+
+    #[test]
     fn a_mark_depends_on_its_column() {
         for (heading, text, expected) in [
+            ("Name", "Ce Cc DO NOT CALL", true),
             ("is_dnc", "Y", true),
             ("DNC date", "2026-03-01", true),
             ("DNC status", "clean", false),

@@ -8,6 +8,7 @@ pub mod cell;
 pub mod crm;
 pub mod date;
 mod delimited;
+mod dnc_text;
 mod encoding;
 mod header;
 pub mod lead_status;

@@ -52,4 +52,14 @@ fn a_lead_file_returns_with_its_results() {
     for (line, part) in export.lines().zip(expected) {
         assert!(line.contains(part), "{export}");
     }
+
+    let file = "phone,TCPA Consent\n+49305550177,N\n";
+    let (code, said) = import(&cluster, "list import offer --name april", file);
+    assert!(code == 1 && said.contains("no consent"), "{said}");
+    let (code, said) = import(
+        &cluster,
+        "list import offer --name april --doubtful dial",
+        file,
+    );
+    assert!(code == 0 && said.contains("1 new leads"), "{said}");
 }

@@ -242,6 +242,16 @@ impl LeadFile {
         }
     }
 
+    /// Why a row without a DNC mark needs the user's decision.
+    pub(super) fn doubt(&self, row: &Row, rules: &StatusRules) -> Option<String> {
+        self.columns.iter().find_map(|column| {
+            let text = cell_at(row, column.index);
+            let doubt = column.dnc.doubt(&column.heading, text)?;
+            let is_settled = column.role == "status" && rules.contains_key(&fold(text));
+            (!is_settled).then_some(doubt)
+        })
+    }
+
     /// True for a sheet that is named like `DNC`, on which every number is marked.
     pub(super) fn is_dnc_sheet(&self) -> bool {
         let name = self.table.sheet.as_deref().unwrap_or_default();

@@ -40,15 +40,25 @@ pub struct ImportArgs {
     /// Treat a status as dial, finished or dnc; `*` stands for all unknown ones. Repeatable
     #[arg(long, value_name = "STATUS=TREATMENT", value_delimiter = ',', value_parser = status_rule)]
     pub status: Vec<(String, LeadTreatment)>,
+    /// Treat rows without consent or with a doubtful do-not-call mark as dial, finished or dnc, instead of rejecting them
+    #[arg(long, value_name = "TREATMENT", value_parser = parse_treatment)]
+    pub doubtful: Option<LeadTreatment>,
+}
+
+fn parse_treatment(text: &str) -> Result<LeadTreatment, &'static str> {
+    match text {
+        "dial" => Ok(LeadTreatment::Dial),
+        "finished" => Ok(LeadTreatment::Finished),
+        "dnc" => Ok(LeadTreatment::Dnc),
+        _ => Err("expected dial, finished or dnc"),
+    }
 }
 
 fn status_rule(text: &str) -> Result<(String, LeadTreatment), &'static str> {
-    let (status, treatment) = match text.rsplit_once('=') {
-        Some((status, "dial")) => (status, LeadTreatment::Dial),
-        Some((status, "finished")) => (status, LeadTreatment::Finished),
-        Some((status, "dnc")) => (status, LeadTreatment::Dnc),
-        _ => return Err("expected STATUS=dial, STATUS=finished or STATUS=dnc"),
-    };
+    let (status, treatment) = text
+        .rsplit_once('=')
+        .ok_or("expected STATUS=dial, STATUS=finished or STATUS=dnc")?;
+    let treatment = parse_treatment(treatment)?;
     if treatment_of(status) == Some(LeadTreatment::Dnc) && treatment != LeadTreatment::Dnc {
         return Err("a do-not-call status cannot be overridden");
     }
@@ -173,7 +183,24 @@ impl Import<'_> {
     fn send_rows(&mut self, rows: &[Row], is_first_pass: bool) -> Result<(), Failure> {
         let (mut lines, mut failed) = (Vec::new(), Vec::new());
         for row in rows {
-            let treatment = self.file.treatment(row, &self.rules);
+            let mut treatment = self.file.treatment(row, &self.rules);
+            if let Ok((LeadTreatment::Dial, status)) = treatment
+                && row.error.is_none()
+                && let Some(doubt) = self.file.doubt(row, &self.rules)
+            {
+                let Some(chosen) = self.args.doubtful else {
+                    if !is_first_pass {
+                        let reason =
+                            format!("{doubt}; settle it with --doubtful dial, finished or dnc");
+                        failed.push(CustomerReject {
+                            line: row.line,
+                            reason,
+                        });
+                    }
+                    continue;
+                };
+                treatment = Ok((chosen, status));
+            }
             let forbids = treatment.is_ok_and(|(found, _)| found != LeadTreatment::Dial);
             if forbids != is_first_pass {
                 continue;

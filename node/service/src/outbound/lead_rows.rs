@@ -275,6 +275,15 @@ fn action_of(input: &api::LeadRequest) -> Result<LeadAction, String> {
             .or_else(|| treatment_of(status))
     };
     match input.treatment.or_else(implied) {
+        Some(LeadTreatment::Dial) if input.treatment.is_none() => {
+            let mut cells = input.columns.iter();
+            match cells.find_map(|(heading, text)| DncColumn::of(heading).doubt(heading, text)) {
+                Some(doubt) => Err(format!(
+                    "{doubt}; omit the column, or set `treatment` to dial, finished or dnc"
+                )),
+                None => Ok(LeadAction::Dial),
+            }
+        }
         Some(LeadTreatment::Dial) => Ok(LeadAction::Dial),
         Some(LeadTreatment::Finished) => Ok(LeadAction::Finish),
         Some(LeadTreatment::Dnc) => Ok(LeadAction::DoNotCall),
