@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use strowger_core::ids::{CampaignName, HoursName};
 use strowger_core::limits::TASKS_LOOKED_AT;
+use strowger_core::outbound::calling_hours::next_opening_in;
 use strowger_core::outbound::list::read_lists;
 use strowger_core::outbound::task::{keys, read_task};
 use strowger_core::ports::{RowsRead, Table};
@@ -156,6 +157,16 @@ fn has_due(rows: &dyn RowsRead, site: &Site, idle: &Idle, now: TimeMs) -> bool {
         .chain(lanes.filter(|lane| lane.due <= now).map(|lane| lane.head))
         .filter_map(|id| read_task(rows, &site.tenant, id));
     tasks.any(|task| {
+        let schedule = site
+            .hours
+            .get(&spec.hours)
+            .filter(|_| spec.dialer.local_hours);
+        if schedule
+            .and_then(|hours| next_opening_in(hours, &task.lead.time_zones, now))
+            .is_some_and(|opens| opens > now)
+        {
+            return false;
+        }
         let is_local = spec.dialer.local_hours && spec.international_hours(task.number).is_none();
         let hours = site.hours.get(&spec.hours).filter(|_| is_local);
         match hours.and_then(|hours| {

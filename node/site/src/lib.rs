@@ -40,6 +40,7 @@ mod keys;
 mod kinds;
 mod kpi;
 mod language;
+pub mod lead_zones;
 pub mod limit;
 pub mod limits;
 mod look_up;

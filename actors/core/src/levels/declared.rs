@@ -29,6 +29,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("CallRow.receivers", 3),
     ("CallRow.unconfirmed_since", 3),
     ("CallTask.queue", 3),
+    ("CallTask.time_zones", 3),
     ("CdrRow.campaign_call", 3),
     ("CdrRow.campaign_queue", 3),
     ("CdrRow.former_queues", 3),

@@ -22,19 +22,7 @@ impl CalleeZones {
     /// The earliest time from `now` at which `hours` may be open in all zones of a number; `now` exactly if they are open.
     /// `None` if its zone is unknown.
     pub fn next_opening(&self, hours: &HoursSpec, number: E164, now: TimeMs) -> Option<TimeMs> {
-        let zones = self.zones_of(number);
-        let mut at = now;
-        for _ in 0..STEPS {
-            let openings = zones
-                .iter()
-                .map(|zone| local_opening(hours, zone.to_offset(timestamp(at)), at));
-            let next = openings.max()?;
-            if next == at {
-                break;
-            }
-            at = next;
-        }
-        Some(at)
+        next_opening_in(hours, &self.rules_of(number), now)
     }
 
     /// The earliest time from `now` at which `hours` are closed in any zone of a number, or `limit`. `None` if its zone
@@ -46,20 +34,7 @@ impl CalleeZones {
         now: TimeMs,
         limit: TimeMs,
     ) -> Option<TimeMs> {
-        let closing = |zone: &TimeZone| {
-            (now.0 / MINUTE_MS..=limit.0 / MINUTE_MS)
-                .map(|minute| TimeMs(minute * MINUTE_MS).max(now))
-                .find(|at| local_opening(hours, zone.to_offset(timestamp(*at)), *at) != *at)
-                .unwrap_or(limit)
-        };
-        self.zones_of(number).iter().map(closing).min()
-    }
-
-    fn zones_of(&self, number: E164) -> Vec<TimeZone> {
-        let rules = self.rules_of(number).into_iter();
-        rules
-            .filter_map(|rule| TimeZone::posix(rule).ok())
-            .collect()
+        next_closing_in(hours, &self.rules_of(number), now, limit)
     }
 
     /// The TZ rules of the longest matching prefix.
@@ -79,6 +54,50 @@ impl CalleeZones {
             .filter(|(length, _)| Some(*length) == longest);
         best.map(|&(_, rule)| rule.as_str()).collect()
     }
+}
+
+/// [`CalleeZones::next_opening`] for the zones with these TZ rules.
+pub fn next_opening_in(
+    hours: &HoursSpec,
+    rules: &[impl AsRef<str>],
+    now: TimeMs,
+) -> Option<TimeMs> {
+    let zones = parse_zones(rules);
+    let mut at = now;
+    for _ in 0..STEPS {
+        let openings = zones
+            .iter()
+            .map(|zone| local_opening(hours, zone.to_offset(timestamp(at)), at));
+        let next = openings.max()?;
+        if next == at {
+            break;
+        }
+        at = next;
+    }
+    Some(at)
+}
+
+/// [`CalleeZones::next_closing`] for the zones with these TZ rules.
+pub(crate) fn next_closing_in(
+    hours: &HoursSpec,
+    rules: &[impl AsRef<str>],
+    now: TimeMs,
+    limit: TimeMs,
+) -> Option<TimeMs> {
+    let closing = |zone: &TimeZone| {
+        (now.0 / MINUTE_MS..=limit.0 / MINUTE_MS)
+            .map(|minute| TimeMs(minute * MINUTE_MS).max(now))
+            .find(|at| local_opening(hours, zone.to_offset(timestamp(*at)), *at) != *at)
+            .unwrap_or(limit)
+    };
+    parse_zones(rules).iter().map(closing).min()
+}
+
+fn parse_zones(rules: &[impl AsRef<str>]) -> Vec<TimeZone> {
+    rules
+        .iter()
+        .filter_map(|rule| TimeZone::posix(rule.as_ref()).ok())
+        .collect()
 }
 
 /// True if `hours` are open at some UTC offset.

@@ -67,6 +67,9 @@ pub struct Lead {
     /// Its next attempt comes before those of all lists.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_priority: bool,
+    /// POSIX TZ rules of the zones that its file gives, sorted. Local hours apply in these as well as in its number's.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub time_zones: Vec<String>,
     /// Equal for leads with the same calling hours.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub zone: u32,

@@ -337,6 +337,9 @@ pub struct CallTask {
     /// The campaign's queue when the call was dialled.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub queue: Option<QueueName>,
+    /// The lead's own time zones, as POSIX TZ rules.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub time_zones: Vec<String>,
 }
 
 impl CallTask {

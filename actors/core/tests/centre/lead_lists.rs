@@ -6,7 +6,7 @@ use strowger_core::number::E164;
 use strowger_core::outbound::lead::id_hash;
 use strowger_core::outbound::list::{LeadList, RecycleFilter, read_lists};
 use strowger_core::outbound::task::read_opt_out;
-use strowger_core::pbx::business_hours::HoursSpec;
+use strowger_core::pbx::business_hours::{HoursSpec, Span};
 use strowger_core::state::command::{
     LeadAction, LeadBatch, LeadsImported, ListChange, ListExpiry, ListSettings, NewLead, Rejection,
     Reply, TaskChange, TaskReply,
@@ -258,4 +258,33 @@ fn a_late_outcome_does_not_reopen_a_deleted_lead() {
     manage(&mut world, 0, ListChange::Delete);
     choose(&mut world, call, "later");
     assert_eq!(check_counts(&world).remaining(), 0);
+}
+
+#[test]
+fn a_lead_waits_for_its_own_time_zone_and_its_numbers() {
+    // It is 14:13 UTC.
+    let mut world = world_with(|site, spec| {
+        (spec.attempts, spec.dialer.local_hours) = (1, true);
+        let hours = site.hours.get_mut(&spec.hours).expect("the hours");
+        hours.week.fill(vec![Span {
+            from: 9 * 60,
+            to: 18 * 60,
+        }]);
+        site.records.callee_zones.0 = [("EST5", "86"), ("PST8", "861062341")]
+            .map(|(rule, prefixes)| (rule.to_owned(), prefixes.to_owned()))
+            .into();
+    });
+    let leads = [(1, "PST8"), (2, "PST8"), (1_000, "EST5"), (3, "EST5")].map(|(n, zone)| {
+        let mut new = lead("", &[n]);
+        new.lead.time_zones = vec![zone.to_owned()];
+        new
+    });
+    import(&mut world, "zones", leads);
+    import(&mut world, "zones", [lead("", &[4])]);
+    assert_eq!(lists(&world)[0].lanes.len(), 3);
+    let waits =
+        |world: &World| world.state(|state| state.awaits_calling_hours(&tenant(), &"check".into()));
+    assert!(!waits(&world));
+    assert_dials(&mut world, &[3, 4]);
+    assert!(waits(&world));
 }

@@ -1,6 +1,7 @@
 //! Validates the rows of a lead upload. A do-not-call mark or a finished status takes effect even if the rest of its row
 //! is invalid.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use jiff::tz::TimeZone;
@@ -21,6 +22,7 @@ use strowger_core::ports::{FEATURE_LEVEL, RowsRead};
 use strowger_core::site::Site;
 use strowger_core::state::command::{LeadAction, NewLead};
 use strowger_dialplan::phone;
+use strowger_site::lead_zones::LeadZones;
 use strowger_table::crm::full_name;
 use strowger_table::fold;
 use strowger_table::lead_status::{DncColumn, treatment_of};
@@ -43,6 +45,7 @@ pub struct LeadParser<'a> {
     pub(crate) rows: &'a dyn RowsRead,
     pub(crate) site: &'a Site,
     pub(crate) campaign: &'a CampaignName,
+    pub(crate) zones: RefCell<LeadZones>,
 }
 
 impl LeadParser<'_> {
@@ -65,6 +68,12 @@ impl LeadParser<'_> {
             other_numbers: numbers.iter().skip(LEAD_NUMBERS).copied().collect(),
             ..details(input, line.id.as_deref(), headings)
         };
+        for unusable in self.add_time_zones(&mut lead, primary) {
+            warning = Some(match warning {
+                Some(earlier) => format!("{earlier}; {unusable}"),
+                None => unusable,
+            });
+        }
         self.add_variables(&lead, &mut line.data);
         let minimal = api::TaskLine {
             customer: line.customer.clone().filter(|_| primary.is_none()),
@@ -108,6 +117,21 @@ impl LeadParser<'_> {
     pub fn task(&self, mut line: api::TaskLine) -> Result<NewTask, String> {
         let (numbers, _) = self.numbers(non_blank(line.number.take()))?;
         self.check(self.build(line, numbers.first().copied())?)
+    }
+
+    /// Sets a lead's time zones from its columns. Returns warnings if the campaign uses local hours.
+    fn add_time_zones(&self, lead: &mut Lead, number: Option<E164>) -> Vec<String> {
+        let is_nanp = number.map_or(self.site.numbering.country == "1", |number| {
+            number.to_string().starts_with("+1")
+        });
+        let now = i64::try_from(strowger_platform::alarms::wall().0).unwrap_or_default();
+        let now = jiff::Timestamp::from_millisecond(now).unwrap_or_default();
+        let (zones, warnings) = self.zones.borrow_mut().resolve(&lead.columns, is_nanp, now);
+        lead.time_zones = zones;
+        match self.site.campaign(self.campaign) {
+            Some(spec) if spec.dialer.local_hours => warnings,
+            _ => Vec::new(),
+        }
     }
 
     /// Takes the campaign's missing variables from a lead's columns.

@@ -68,6 +68,7 @@ impl Reader {
             rows: self.rows(),
             site,
             campaign,
+            zones: std::cell::RefCell::default(),
         }
     }
 

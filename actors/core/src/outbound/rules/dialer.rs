@@ -343,6 +343,7 @@ impl State {
             }
             call.client = client.cloned().or_else(|| call.client.take());
             call.task = Some(CallTask {
+                time_zones: task.lead.time_zones.clone(),
                 id: task.id,
                 campaign: task.campaign.clone(),
                 number,

@@ -206,7 +206,7 @@ impl State {
         number: E164,
         how: Outreach<'_>,
     ) -> Verdict {
-        if let Some(opens) = self.calling_hours_open_at(site, spec, number) {
+        if let Some(opens) = self.calling_hours_open_at(site, spec, number, &task.lead.time_zones) {
             return Verdict::Later(opens, "outside the hours of the campaign");
         }
         if let Some((at, why)) = history.deferral((site, spec), self.meta.now) {

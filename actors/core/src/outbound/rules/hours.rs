@@ -3,7 +3,7 @@
 use crate::ids::CampaignName;
 use crate::limits;
 use crate::number::E164;
-use crate::outbound::calling_hours::is_open_anywhere;
+use crate::outbound::calling_hours::{is_open_anywhere, next_closing_in, next_opening_in};
 use crate::pbx::business_hours::HoursSpec;
 use crate::site::{CampaignSpec, Site};
 use crate::state::State;
@@ -32,13 +32,21 @@ impl State {
                     .is_some_and(|hours| is_open_anywhere(hours, now)))
     }
 
-    /// When to try a number again that is outside its calling hours; `None` if it may be called now.
+    /// When to retry a lead that is outside the calling hours of its number or its own `zones`; `None` if it may be called now.
     pub fn calling_hours_open_at(
         &self,
         site: &Site,
         spec: &CampaignSpec,
         number: E164,
+        zones: &[String],
     ) -> Option<TimeMs> {
+        let now = self.meta.now;
+        let own = local_schedule(site, spec).and_then(|hours| next_opening_in(hours, zones, now));
+        self.number_opens_at(site, spec, number)
+            .max(own.filter(|opens| *opens > now))
+    }
+
+    fn number_opens_at(&self, site: &Site, spec: &CampaignSpec, number: E164) -> Option<TimeMs> {
         let now = self.meta.now;
         if let Some(hours) = self.local_hours(site, spec)
             && spec.international_hours(number).is_none()
@@ -55,18 +63,22 @@ impl State {
         Some(opens.unwrap_or(now.plus(limits::TASK_REST_MS)))
     }
 
-    /// When a number's calling hours close or the campaign ends, or `limit` if that is sooner.
+    /// When a lead's calling hours close or the campaign ends, or `limit` if that is sooner.
     pub fn calling_hours_close_at(
         &self,
         site: &Site,
         spec: &CampaignSpec,
         number: E164,
+        zones: &[String],
         limit: TimeMs,
     ) -> TimeMs {
         let (now, limit) = (
             self.meta.now,
             spec.until.map_or(limit, |end| end.min(limit)),
         );
+        let limit = local_schedule(site, spec)
+            .and_then(|hours| next_closing_in(hours, zones, now, limit))
+            .unwrap_or(limit);
         if let Some(hours) = self.local_hours(site, spec)
             && spec.international_hours(number).is_none()
             && let Some(closes) = site
@@ -87,13 +99,16 @@ impl State {
 
     /// The schedule that applies in each callee's zone. An override can close it everywhere, but cannot open it.
     fn local_hours<'s>(&self, site: &'s Site, spec: &CampaignSpec) -> Option<&'s HoursSpec> {
-        let hours = site
-            .hours
-            .get(&spec.hours)
-            .filter(|_| spec.dialer.local_hours)?;
+        let hours = local_schedule(site, spec)?;
         let row = self.hours.get(&(site.tenant.clone(), spec.hours.clone()))?;
         row.active_override(self.meta.now)
             .is_none_or(|set| set.open)
             .then_some(hours)
     }
+}
+
+fn local_schedule<'s>(site: &'s Site, spec: &CampaignSpec) -> Option<&'s HoursSpec> {
+    site.hours
+        .get(&spec.hours)
+        .filter(|_| spec.dialer.local_hours)
 }

@@ -102,6 +102,16 @@ impl State {
             .min()
     }
 
+    /// True if leads are due, and the dialer has found all of them outside their calling hours.
+    pub fn awaits_calling_hours(&self, tenant: &TenantId, campaign: &CampaignName) -> bool {
+        let now = self.meta.now;
+        self.active_lanes(tenant, campaign)
+            .filter(|(_, lane)| lane.due <= now)
+            .map(|(_, lane)| lane.closed_until)
+            .min()
+            .is_some_and(|until| until > now)
+    }
+
     /// True if a priority lead of the campaign is due.
     pub fn has_priority_lead(&self, tenant: &TenantId, campaign: &CampaignName) -> bool {
         self.active_lanes(tenant, campaign)
@@ -155,8 +165,8 @@ impl State {
             // A lane from before a site change may mix calling hours, so its leads are deferred one by one.
             let number = task.next_number(spec);
             let opens = self
-                .calling_hours_open_at(site, spec, number)
-                .filter(|_| task.lead.zone == zone_of(site, spec, number));
+                .calling_hours_open_at(site, spec, number, &task.lead.time_zones)
+                .filter(|_| task.lead.zone == zone_of(site, spec, number, &task.lead.time_zones));
             let Some(opens) = opens else {
                 cursor.tried.push(head);
                 return Some(head);
@@ -188,7 +198,7 @@ impl State {
             && let Some(site) = self.site(&task.tenant)
             && let Some(spec) = site.campaign(&task.campaign)
         {
-            task.lead.zone = zone_of(site, spec, task.next_number(spec));
+            task.lead.zone = zone_of(site, spec, task.next_number(spec), &task.lead.time_zones);
         }
     }
 
@@ -217,8 +227,8 @@ impl State {
     }
 }
 
-/// A hash of what selects a number's calling hours, and of the settings by which it was selected.
-fn zone_of(site: &Site, spec: &CampaignSpec, number: E164) -> u32 {
+/// A hash of what selects a lead's calling hours, and of the settings by which it was selected.
+fn zone_of(site: &Site, spec: &CampaignSpec, number: E164, zones: &[String]) -> u32 {
     let mut parts = vec![
         spec.international_hours(number)
             .map_or("", |hours| hours.as_str()),
@@ -228,7 +238,14 @@ fn zone_of(site: &Site, spec: &CampaignSpec, number: E164) -> u32 {
     }
     if spec.dialer.local_hours {
         parts.push("local");
-        parts.extend(site.records.callee_zones.rules_of(number));
+        let rules = site.records.callee_zones.rules_of(number);
+        parts.extend(rules.iter().copied());
+        // A zone that the number already implies needs no lane of its own.
+        for zone in zones {
+            if spec.international_hours(number).is_some() || !rules.contains(&zone.as_str()) {
+                parts.extend(["lead", zone.as_str()]);
+            }
+        }
     }
     u32::try_from(stable_hash(&parts.join(" ")) >> 32).unwrap_or_default()
 }

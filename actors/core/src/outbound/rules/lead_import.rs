@@ -344,6 +344,9 @@ fn merge_details(lead: &mut Lead, row: &Lead) {
             lead.emails.push(address.clone());
         }
     }
+    if !row.time_zones.is_empty() {
+        lead.time_zones.clone_from(&row.time_zones);
+    }
     if !row.name.is_empty() {
         lead.name.clone_from(&row.name);
     }

@@ -186,7 +186,7 @@ impl State {
                 .is_some_and(|row| row.is_paused);
         let waits = is_paused
             || self
-                .calling_hours_open_at(site, spec, task.number)
+                .calling_hours_open_at(site, spec, task.number, &task.lead.time_zones)
                 .is_some();
         waits.then_some(WithholdReason::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)))
     }
@@ -228,7 +228,13 @@ impl State {
             read_task(rows, &row.tenant, task_id(message)?)?,
         );
         let limit = task.data.appointment.map_or(limit, |at| at.min(limit));
-        Some(self.calling_hours_close_at(site, site.campaign(&task.campaign)?, task.number, limit))
+        Some(self.calling_hours_close_at(
+            site,
+            site.campaign(&task.campaign)?,
+            task.number,
+            &task.lead.time_zones,
+            limit,
+        ))
     }
 
     /// Closes the task of a message that is deleted before it was sent.

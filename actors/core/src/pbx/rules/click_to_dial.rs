@@ -166,7 +166,12 @@ impl State {
     pub(crate) fn comes_too_late(&self, call: &CallRow) -> bool {
         let site = self.site(&call.tenant);
         let opens = call.task.as_ref().and_then(|task| {
-            self.calling_hours_open_at(site?, site?.campaign(&task.campaign)?, task.number)
+            self.calling_hours_open_at(
+                site?,
+                site?.campaign(&task.campaign)?,
+                task.number,
+                &task.time_zones,
+            )
         });
         opens.is_some()
     }

@@ -55,6 +55,11 @@ pub fn campaign(
             .map(|why| why.as_str().to_owned()),
         blocked_by: state
             .campaign_blocked_by(site, name)
+            .or_else(|| {
+                state
+                    .awaits_calling_hours(&site.tenant, name)
+                    .then(|| "all due leads are outside their calling hours".to_owned())
+            })
             .filter(|_| word == "calling" && counts.remaining() > 0)
             .map(|why| api::reword(&why)),
         lines: spec
