@@ -59,6 +59,8 @@ pub enum Kind {
     Text,
     /// As it is, to be read again: with its lines.
     Lines,
+    /// The same, but a plain number gets no apostrophe in CSV.
+    Imported,
     /// RFC 3339, shown by the site's clock.
     Time,
     /// Milliseconds, shown in seconds.
@@ -159,6 +161,8 @@ const DIGITS_KEPT: usize = 15;
 enum Cell {
     Empty,
     Text(String),
+    /// Numeric text, which needs no formula guard.
+    Numeral(String),
     /// Local time in seconds since 1970.
     Time(i64),
     Number(u32),
@@ -173,7 +177,10 @@ impl Cell {
             Kind::Text => value
                 .as_str()
                 .map(|text| Self::Text(text::sanitise(text).into_owned())),
-            Kind::Lines => value.as_str().map(|text| {
+            Kind::Imported if value.as_str().is_some_and(is_numeral) => {
+                value.as_str().map(|text| Self::Numeral(text.to_owned()))
+            }
+            Kind::Lines | Kind::Imported => value.as_str().map(|text| {
                 let is_kept = |letter: &char| !letter.is_control() || "\n\t".contains(*letter);
                 Self::Text(text.chars().filter(is_kept).collect())
             }),
@@ -351,11 +358,19 @@ fn begin_csv(
     Ok(csv)
 }
 
+fn is_numeral(text: &str) -> bool {
+    let mut groups = text
+        .strip_prefix(['+', '-'])
+        .unwrap_or(text)
+        .split(['.', ',']);
+    groups.all(|group| !group.is_empty() && group.bytes().all(|byte| byte.is_ascii_digit()))
+}
+
 fn csv_text(cell: Cell) -> String {
     match cell {
         Cell::Empty => String::new(),
         Cell::Number(number) => number.to_string(),
-        Cell::Decimal(_, text) => text,
+        Cell::Decimal(_, text) | Cell::Numeral(text) => text,
         Cell::Time(seconds) => match jiff::Timestamp::from_second(seconds) {
             Ok(time) => time.strftime("%Y-%m-%d %H:%M:%S").to_string(),
             Err(_) => String::new(),
@@ -414,7 +429,7 @@ impl Excel {
         for (column, cell) in (0..).zip(cells) {
             match cell {
                 Cell::Empty => {}
-                Cell::Text(text) => {
+                Cell::Text(text) | Cell::Numeral(text) => {
                     // Excel takes no longer texts.
                     let text: String = text.chars().take(32_767).collect();
                     self.sheet.write_string(self.row, column, text)?;

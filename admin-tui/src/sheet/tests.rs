@@ -170,3 +170,18 @@ fn more_rows_than_a_sheet_holds_need_little_memory() {
     let more = memory_kb() - before;
     assert!(more < 50_000, "{more} kB");
 }
+
+#[test]
+fn imported_numbers_are_exported_unchanged() {
+    for (text, wanted) in [
+        ("-5.00", "-5.00"),
+        ("01234", "01234"),
+        ("2123000005", "2123000005"),
+        ("-5+1", "'-5+1"),
+    ] {
+        assert_eq!(
+            csv_text(Cell::of(&text.into(), Kind::Imported, &TimeZone::UTC)),
+            wanted
+        );
+    }
+}

@@ -43,7 +43,7 @@ fn a_lead_file_returns_with_its_results() {
     let export = std::fs::read_to_string(cluster.dir().join("list.csv")).expect("the export");
     let expected = [
         "alt_phone,comments,external_id,result,",
-        "7,NEW,44,'2079460000,'=1+1,GBR,'2079460001,,7,new,",
+        "7,NEW,44,2079460000,'=1+1,GBR,2079460001,,7,new,",
         ",9,finished,",
         ",10,new,",
         ",11,dnc,",

@@ -15,7 +15,7 @@ use crate::sheet::{Column, Kind, Layout, Separator, Sheet};
 use crate::text::sanitise;
 
 const RESULT_COLUMNS: [(&str, Kind); 11] = [
-    ("external_id", Kind::Text),
+    ("external_id", Kind::Imported),
     ("result", Kind::Text),
     ("outcome", Kind::Text),
     ("converted", Kind::Text),
@@ -78,7 +78,7 @@ pub(super) fn run(
 fn layout(headings: &[String], questions: &[String]) -> Layout {
     let own = headings
         .iter()
-        .map(|name| (name.as_str(), format!("column {name}"), Kind::Lines));
+        .map(|name| (name.as_str(), format!("column {name}"), Kind::Imported));
     let results = RESULT_COLUMNS.map(|(name, kind)| (name, name.to_owned(), kind));
     let answers = questions
         .iter()
@@ -110,7 +110,7 @@ fn row(task: Task) -> Value {
         task.response,
     );
     let mut row = json!({
-        "external_id": lead.external_id,
+        "external_id": lead.external_id.trim_start(),
         "result": task.result,
         "outcome": last.map(|attempt| &attempt.outcome),
         "converted": if response.converted { "yes" } else { "no" },
