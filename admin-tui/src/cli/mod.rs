@@ -285,7 +285,7 @@ impl Session {
 
     /// Gives times the site's clock if people are to read them. Programs get UTC.
     fn localise(&self, shape: &render::Shape, items: &mut [Value]) {
-        if self.output != Output::Table || items.is_empty() || !shape.has_times() {
+        if self.output != Output::Table || !items.iter().any(|item| shape.has_times(item)) {
             return;
         }
         let zone = self.zone();

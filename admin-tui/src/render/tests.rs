@@ -100,3 +100,9 @@ fn call_data_is_listed_whatever_its_variables_are_called() {
         "account=42, segment=gold"
     );
 }
+
+#[test]
+fn a_time_outside_the_columns_is_localised() {
+    let campaign = serde_json::json!({ "hours_change_at": "2026-03-01T08:00:00.000Z" });
+    assert!(shape::CAMPAIGN.has_times(&campaign));
+}
