@@ -521,7 +521,7 @@ shapes! {
         csv ["at" "number" "agent" "disposition" "outcome" "call" "recording" "result"];
     /// Rows of a file of people to be called.
     TASKS_TAKEN: ["NEW" "made", "KNOWN" "known", "REJECTED" "rejects", "REACHED" "reached"],
-        csv ["made" "known" "rejects" "reached" "finished" "dnc"];
+        csv ["made" "known" "rejects" "reached" "finished" "dnc" "updated"];
     /// A lead list.
     LEAD_LIST: ["CAMPAIGN" "campaign", "LIST" "name", "STATE" "state", "PRIORITY" "priority", "LEADS" "leads",
         "LEFT" "left", "ATTEMPTED" "attempted", "REACHED" "reached", "CONVERTED" "converted", "EXPIRES" "expires_at"],

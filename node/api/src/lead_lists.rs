@@ -14,7 +14,7 @@ pub struct LeadList {
     pub name: String,
     /// `active`, `paused`, `expired` or `deleted`.
     pub state: String,
-    /// The running bulk operation: `recycle`, `expire` or `delete`.
+    /// The running bulk operation: `recycle`, `expire`, `delete` or `reassign`.
     pub operation: Option<String>,
     /// Lists with a higher priority are dialled first.
     pub priority: i32,

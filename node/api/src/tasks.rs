@@ -331,16 +331,19 @@ pub struct TasksImported {
     pub reached: u64,
     /// Rejected lines.
     pub rejects: Vec<CustomerReject>,
-    /// Those of `known` whose open lead is not on this list.
+    /// Those of `known` whose open lead is also on another list, or on none.
     #[serde(default)]
     pub elsewhere: u64,
+    /// Rows that changed the numbers or columns of a lead on this list.
+    #[serde(default)]
+    pub updated: u64,
     /// Rows that their status finishes.
     #[serde(default)]
     pub finished: u64,
     /// Rows that are marked do-not-call, or on the DNC list.
     #[serde(default)]
     pub dnc: u64,
-    /// Accepted lines with a number that is not dialled.
+    /// Accepted lines with a number that is not dialled, or an ambiguous ID.
     #[serde(default)]
     pub warnings: Vec<CustomerReject>,
 }

@@ -62,4 +62,14 @@ fn a_lead_file_returns_with_its_results() {
         file,
     );
     assert!(code == 0 && said.contains("1 new leads"), "{said}");
+
+    let (code, said) = import(
+        &cluster,
+        "list import offer --name march",
+        "lead_id,status,phone_number\n7,DNC,12\n10,SALE,\n",
+    );
+    assert!(
+        code == 0 && said.contains("1 finished by status, 1 do-not-call"),
+        "{said}"
+    );
 }

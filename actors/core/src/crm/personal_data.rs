@@ -472,7 +472,8 @@ impl<'a> SubjectScanner<'a> {
         let size = |row: &Task| row.attempts.len() + row.known_numbers().len();
         let before = size(&row);
         row.attempts.retain(|one| !self.has_number(one.number));
-        for numbers in [&mut row.lead.alternates, &mut row.lead.other_numbers] {
+        let shared = row.lead.memberships.iter_mut().map(|one| &mut one.numbers);
+        for numbers in shared.chain([&mut row.lead.alternates, &mut row.lead.other_numbers]) {
             numbers.retain(|number| !self.has_number(*number));
         }
         let is_changed = size(&row) != before;

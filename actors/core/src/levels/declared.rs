@@ -472,7 +472,7 @@ variants! {
     crate::state::command::ListExpiry as ListExpiry { 3: Never Now At; }
     crate::outbound::lead::LeadClosure as LeadClosure { 3: FileStatus ListEnded; }
     crate::outbound::list::ListError as ListError { 3: Expired Busy TooManyLists TooManyColumns; }
-    crate::outbound::list::SweepAction as SweepAction { 3: Recycle Expire Delete; }
+    crate::outbound::list::SweepAction as SweepAction { 3: Recycle Expire Delete Reassign; }
     crate::state::command::TaskReply as TaskReply { 1: Made Begun Listed; 3: Imported; }
     crate::state::engine::deadline::Deadline as Deadline {
         1: Call Agent Registration Clearing Events Wait Leftover Place Callback Usage Hours Token

@@ -30,6 +30,12 @@ pub const LEAD_NUMBERS: usize = 3;
 /// Further numbers by which a lead is recognised.
 pub const LEAD_OTHER_NUMBERS: usize = 12;
 
+/// Lists that a lead can be on besides the one that dials it.
+pub const LEAD_MEMBERSHIPS: usize = 7;
+
+/// Minimum interval between two renewals of a finished lead's suppression.
+pub const LEAD_RENEWAL_MS: u64 = 30 * 86_400_000;
+
 /// A number's newest tasks, in all campaigns, among which an import looks for the same lead.
 pub const LEAD_HISTORY: usize = 500;
 

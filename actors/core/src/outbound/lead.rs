@@ -10,9 +10,12 @@ use crate::ids::{ListId, TaskId};
 use crate::limits;
 use crate::number::E164;
 use crate::outbound::dial_result::DialResult;
-use crate::outbound::recipient::stable_hash;
+use crate::outbound::lead_id::full_name_hash;
+use crate::outbound::membership::Membership;
+use crate::outbound::recipient::{EMAIL, stable_hash};
 use crate::outbound::task::{Task, TaskState, keys, read_task};
 use crate::ports::{RowsRead, Table};
+use crate::time::TimeMs;
 
 /// The result of a lead that is on the DNC list.
 pub const DNC: &str = "dnc";
@@ -34,7 +37,7 @@ named_enum! {
 /// The lead data of a task. It is empty for tasks from rules, cases and plain requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lead {
-    /// Its list; `None` once that is deleted.
+    /// The list that dials it; `None` once that is deleted.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub list: Option<ListId>,
     /// Its line in the file, which orders the export.
@@ -82,6 +85,15 @@ pub struct Lead {
     /// Leading attempts whose `invalid_number` results were lifted by a recycle.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub recycled_attempts: usize,
+    /// Its rows on other lists.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub memberships: Vec<Membership>,
+    /// The hash of its full name, once that is deleted.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub name_hash: Option<u64>,
+    /// When an import last renewed the suppression of this finished lead.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub renewed_at: Option<TimeMs>,
 }
 
 /// The index key of an ID. Case, leading zeros and a final `.0` are ignored, since spreadsheets change them.
@@ -143,28 +155,13 @@ impl Lead {
     #[must_use]
     pub fn without_details(self) -> Self {
         Self {
+            name_hash: full_name_hash(&self.name).or(self.name_hash),
             external_id: String::new(),
             name: String::new(),
             status: String::new(),
             columns: Vec::new(),
             ..self
         }
-    }
-
-    /// True for the same ID, unless the names have no word in common: another source may reuse the ID.
-    pub(crate) fn has_same_id(&self, other: &Self) -> bool {
-        let words = |name: &str| -> BTreeSet<String> {
-            let words = name.split(|char: char| !char.is_alphanumeric());
-            words
-                .filter(|word| word.len() > 1)
-                .map(str::to_lowercase)
-                .collect()
-        };
-        if self.id_hash.is_none() || self.id_hash != other.id_hash {
-            return false;
-        }
-        let (own, others) = (words(&self.name), words(&other.name));
-        own.is_empty() || others.is_empty() || !own.is_disjoint(&others)
     }
 }
 
@@ -178,8 +175,49 @@ impl Task {
     /// All numbers under which it is indexed.
     pub fn known_numbers(&self) -> Vec<E164> {
         let mut numbers = self.numbers();
-        numbers.extend(&self.lead.other_numbers);
+        let shared = self.lead.memberships.iter().flat_map(|one| &one.numbers);
+        for number in self.lead.other_numbers.iter().chain(shared) {
+            if !numbers.contains(number) {
+                numbers.push(*number);
+            }
+        }
         numbers
+    }
+
+    /// Keeps these numbers to recognise the person.
+    pub(super) fn remember_numbers(&mut self, numbers: Vec<E164>) {
+        let known = self.known_numbers();
+        let other = &mut self.lead.other_numbers;
+        other.extend(numbers.into_iter().filter(|number| !known.contains(number)));
+        other.truncate(limits::LEAD_OTHER_NUMBERS);
+    }
+
+    /// Only what suppresses a reimport: no lists, columns, calls or answers.
+    pub(super) fn to_suppression(&self, changed_at: TimeMs) -> Self {
+        let mut task = Self {
+            changed_at,
+            is_last: true,
+            agent: None,
+            agreed: None,
+            disputed: None,
+            tries: 0,
+            attempts: Vec::new(),
+            why: String::new(),
+            note: "kept to suppress reimports".to_owned(),
+            response: Default::default(),
+            refunds: Default::default(),
+            lead: Lead {
+                list: None,
+                memberships: Vec::new(),
+                recycled_attempts: 0,
+                renewed_at: None,
+                ..self.lead.clone().without_details()
+            },
+            ..self.clone()
+        };
+        task.data.values.retain(|name, _| name == EMAIL);
+        task.remember_numbers(self.known_numbers());
+        task
     }
 
     /// True while it waits for its next attempt.
@@ -221,7 +259,7 @@ impl Task {
     /// True if both are about the same person and purpose. Leads with different IDs may share an alternate number,
     /// such as a switchboard.
     pub(crate) fn is_same_lead(&self, other: &Self) -> bool {
-        if self.lead.has_same_id(&other.lead) {
+        if self.has_same_id(other) {
             return self.data.appointment == other.data.appointment;
         }
         let (own, others) = (self.known_numbers(), other.known_numbers());

@@ -47,7 +47,7 @@ pub struct LeadList {
     pub revision: u64,
     /// The headings of its files, in order.
     pub columns: Vec<String>,
-    /// Its counters.
+    /// The counters of the leads that it dials.
     pub counts: ListCounts,
     /// The lanes that have waiting leads.
     pub lanes: Vec<Lane>,
@@ -57,6 +57,12 @@ pub struct LeadList {
     pub recycled: u64,
     /// Leads that it selected, but had to leave closed.
     pub not_recycled: u64,
+    /// The counters of its leads that another list dials.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub shared: ListCounts,
+    /// Its settings have changed, so a [`SweepAction::Reassign`] is pending.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub needs_reassign: bool,
 }
 
 /// The counters of a list. Leads that retention or an erasure has deleted still count.
@@ -105,6 +111,8 @@ pub enum SweepAction {
     Expire,
     /// Deletes the leads, then the list.
     Delete,
+    /// Moves each lead that is on several lists to the one that should dial it.
+    Reassign,
 }
 
 /// Selects the leads that match any of its entries.
@@ -155,6 +163,8 @@ impl LeadList {
             sweep: None,
             recycled: 0,
             not_recycled: 0,
+            shared: ListCounts::default(),
+            needs_reassign: false,
         }
     }
 
@@ -226,8 +236,7 @@ impl LeadList {
 
     /// The reverse of [`Self::add_lead`].
     pub(crate) fn remove_lead(&mut self, rows: &(impl RowsRead + ?Sized), task: &Task) {
-        self.counts.tasks.remove(task);
-        self.counts.adjust(task, -1);
+        self.counts.remove(task);
         self.advance_past(rows, task.id);
     }
 
@@ -262,6 +271,11 @@ impl ListCounts {
     pub fn add(&mut self, task: &Task) {
         self.tasks.add(task);
         self.adjust(task, 1);
+    }
+
+    pub(super) fn remove(&mut self, task: &Task) {
+        self.tasks.remove(task);
+        self.adjust(task, -1);
     }
 
     fn adjust(&mut self, task: &Task, sign: i64) {

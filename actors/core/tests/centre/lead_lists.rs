@@ -155,7 +155,7 @@ fn a_finished_lead_outlasts_its_list() {
             lead("C", &[4]),
         ];
         let done = import(&mut world, "tuesday", again);
-        assert_eq!((done.made, done.skipped), (1, 3));
+        assert_eq!((done.made, done.skipped, done.refused.len()), (1, 2, 1));
         assert_dials(&mut world, &[4]);
     }
 }
@@ -180,7 +180,8 @@ fn a_later_file_corrects_finishes_and_blocks_leads() {
         marked(LeadAction::Suppress, "", &[5]),
         lead("", &[8, 7]),
     ];
-    assert_eq!(import(&mut world, "tuesday", later).dnc, [2, 3, 4]);
+    let done = import(&mut world, "monday", later);
+    assert_eq!((done.dnc, done.updated), (vec![2, 3, 4], 1));
     assert!(read_opt_out(&world.copy.rows, &tenant(), number(3)).is_some());
     assert_dials(&mut world, &[6]);
 }
@@ -287,4 +288,117 @@ fn a_lead_waits_for_its_own_time_zone_and_its_numbers() {
     assert!(!waits(&world));
     assert_dials(&mut world, &[3, 4]);
     assert!(waits(&world));
+}
+
+fn named(name: &str, phone: u32) -> NewLead {
+    let mut new = lead("501", &[phone]);
+    new.lead.name = name.into();
+    new
+}
+
+#[test]
+fn an_import_does_not_rewrite_another_lists_lead() {
+    for (first, second, made) in [
+        ("John Lee", "John Smith", 1),
+        ("", "", 1),
+        ("John Lee", "LEE, John", 0),
+    ] {
+        let mut world = world();
+        import(&mut world, "v1", [named(first, 1)]);
+        let done = import(&mut world, "v2", [named(second, 2)]);
+        assert_eq!((done.made, done.updated), (made, 0));
+        manage(&mut world, 1, ListChange::Delete);
+        assert_dials(&mut world, &[1]);
+    }
+}
+
+#[test]
+fn a_row_without_a_number_closes_the_lead_with_its_id() {
+    for action in [LeadAction::Finish, LeadAction::DoNotCall] {
+        let mut world = world();
+        let batch = LeadBatch {
+            columns: vec!["Status".into()],
+            ..LeadBatch::new("check".into(), "monday", Vec::new())
+        };
+        change(&mut world, TaskChange::Import(batch));
+        let id = import(&mut world, "monday", [lead("A", &[1, 2])])
+            .task
+            .expect("a lead");
+        let closing = ["A", "B"].map(|id| {
+            let mut new = marked(action, id, &[9]);
+            (new.task.number, new.lead.status) = (None, "X".into());
+            new
+        });
+        assert_eq!(import(&mut world, "tuesday", closing).refused.len(), 1);
+        assert_dials(&mut world, &[]);
+        assert_eq!(
+            task(&world, id).lead.variable("status").as_deref(),
+            Some("X")
+        );
+        assert_eq!(
+            read_opt_out(&world.copy.rows, &tenant(), number(2)).is_some(),
+            action == LeadAction::DoNotCall
+        );
+    }
+}
+
+#[test]
+fn a_lead_on_two_lists_is_dialled_from_the_active_one() {
+    for stop in [
+        ListChange::Delete,
+        set(|list| list.expiry = Some(ListExpiry::Now)),
+        set(|list| list.is_paused = Some(true)),
+    ] {
+        for (stopped, dialled) in [(0, 2), (1, 1)] {
+            let mut world = world();
+            import(&mut world, "nov", [named("Ann Lee", 1)]);
+            import(&mut world, "jan", [named("Ann Lee", 2)]);
+            assert_eq!(lists(&world)[1].shared.tasks.remaining(), 1);
+            manage(&mut world, stopped, stop.clone());
+            assert_dials(&mut world, &[dialled]);
+        }
+    }
+}
+
+#[test]
+fn a_converted_lead_is_recycled_only_by_its_outcome() {
+    let mut world = world_with(|_, spec| spec.content.conversion = vec!["order".into()]);
+    import(&mut world, "monday", [lead("A", &[1])]);
+    let call = talked(&mut world);
+    choose(&mut world, call, "order");
+    manage(&mut world, 0, recycle("answered"));
+    assert_eq!(lists(&world)[0].recycled, 0);
+    let filter = RecycleFilter {
+        outcomes: vec!["order".into()],
+        ..RecycleFilter::default()
+    };
+    manage(&mut world, 0, ListChange::Recycle(filter));
+    assert_eq!(lists(&world)[0].recycled, 1);
+}
+
+#[test]
+fn a_cumulative_file_renews_the_suppression_but_not_the_call_history() {
+    let mut world = world();
+    let id = import(&mut world, "daily", [lead("A", &[1])])
+        .task
+        .expect("a lead");
+    assert_dials(&mut world, &[1]);
+    let mut reimport_after = |days: u64| {
+        world.now += days * 86_400_000;
+        world.advance(1_000);
+        (
+            import(&mut world, "daily", [lead("A", &[1])]).skipped,
+            task(&world, id),
+        )
+    };
+    let renewed = reimport_after(100);
+    assert_eq!((renewed.0, renewed.1.attempts.len()), (1, 1));
+    assert_eq!(reimport_after(1), renewed);
+    for _ in 0..3 {
+        let (skipped, stored) = reimport_after(100);
+        assert_eq!(
+            (skipped, stored.attempts.len(), stored.lead.columns.len()),
+            (1, 0, 0)
+        );
+    }
 }

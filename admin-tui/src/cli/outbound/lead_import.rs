@@ -223,6 +223,7 @@ impl Import<'_> {
         total.made += done.made;
         total.known += done.known;
         total.elsewhere += done.elsewhere;
+        total.updated += done.updated;
         total.reached += done.reached;
         total.finished += done.finished;
         total.dnc += done.dnc;
@@ -380,7 +381,7 @@ impl Import<'_> {
         }
         if elsewhere > 0 {
             eprintln!(
-                "warning: duplicates that are open outside this list stay where they are (rows: {elsewhere})"
+                "warning: people who already have an open lead outside this list are dialled from one list at a time (rows: {elsewhere})"
             );
         }
         if !self.unknown.is_empty() {
@@ -401,6 +402,7 @@ impl Import<'_> {
         let TasksImported {
             made,
             known,
+            updated,
             reached,
             finished,
             dnc,
@@ -417,7 +419,7 @@ impl Import<'_> {
                 None => format!("{made} new tasks"),
             };
             let rejected = self.rejects.count();
-            self.session.print(&format!("{added}, {known} duplicates, {rejected} rejected, {reached} already finished, {closed}\n"))?;
+            self.session.print(&format!("{added}, {known} duplicates, {rejected} rejected, {reached} already finished, {closed}, {updated} updated\n"))?;
         } else {
             self.total.rejects.sort_by_key(|reject| reject.line);
             self.total.rejects.dedup_by_key(|reject| reject.line);

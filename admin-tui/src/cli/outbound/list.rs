@@ -237,6 +237,10 @@ fn delete(
     let deleted = session
         .client
         .call(ops::list_delete(campaign, list).json())?;
+    eprintln!(
+        "note: finished statuses and DNC marks from this list stay in force. If they were wrong, import those rows again with \
+         --recycle, reopen other lists' leads with `strowger list recycle` and --status, and review `strowger dnc list`"
+    );
     match session.output {
         Output::Table if deleted["operation"].is_null() => session.print("done\n"),
         Output::Table => session.print("dialling has stopped; the leads are being deleted\n"),

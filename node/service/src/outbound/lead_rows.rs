@@ -59,7 +59,16 @@ impl LeadParser<'_> {
         let written = non_blank(line.number.take())
             .into_iter()
             .chain(std::mem::take(&mut input.alternates));
-        let (numbers, mut warning) = self.numbers(written)?;
+        let (numbers, mut warning) = match self.numbers(written) {
+            // The ID may still identify the lead to close.
+            Err(why)
+                if matches!(action, LeadAction::Finish | LeadAction::DoNotCall)
+                    && (input.external_id.is_some() || line.id.is_some()) =>
+            {
+                (Vec::new(), Some(format!("a number is skipped: {why}")))
+            }
+            parsed => parsed?,
+        };
         let primary = numbers.first().copied();
         let mut lead = Lead {
             line: line.line,

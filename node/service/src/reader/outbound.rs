@@ -108,7 +108,9 @@ impl Reader {
             .filter_map(|(key, _)| self.row::<Task>(keys::id_of(key)?));
         let last = index.last().filter(|_| index.len() == limit);
         (
-            leads.map(|task| self.task(&task)).collect(),
+            leads
+                .map(|task| self.task(&task.on_list(Some(list.id))))
+                .collect(),
             last.and_then(|(key, _)| keys::position_of(key)),
         )
     }

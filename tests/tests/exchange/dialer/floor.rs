@@ -250,7 +250,7 @@ impl Floor {
         });
     }
 
-    /// Each lead is exported once, with the result of the calls that it should have had.
+    /// Each lead is exported, with the result of the calls that it should have had.
     fn check_exports(&self, log: &BTreeMap<usize, Vec<u16>>) {
         let mut rows: Vec<BTreeMap<String, String>> = Vec::new();
         for (name, ..) in CAMPAIGNS {
@@ -265,7 +265,10 @@ impl Floor {
                 );
             }
         }
-        assert_eq!(rows.len(), 2 * LEADS[1]);
+        // A lead that was still open on the second day is on both lists.
+        let tasks: std::collections::BTreeSet<_> =
+            rows.iter().map(|row| row["task"].clone()).collect();
+        assert_eq!(tasks.len(), 2 * LEADS[1]);
         for row in rows {
             let lead = parse_lead(&row["phone_number"]);
             assert_eq!(

@@ -109,7 +109,7 @@ impl State {
             let owner = self
                 .site(client.0)
                 .and_then(|site| site.client_of_campaign(site.campaign(&task.campaign)?));
-            if owner == Some(client.1) {
+            if owner == Some(client.1) && !self.retain_suppression(rows, &task, kept_ms) {
                 self.remove_task(rows, task);
             }
         }

@@ -58,7 +58,11 @@ impl State {
     }
 
     /// Finds the expired rows on disk, and schedules the next sweep.
-    pub(crate) fn find_expired(&mut self, rows: &dyn Rows, mut has_backlog: bool) -> Vec<RowRef> {
+    pub(crate) fn find_expired(
+        &mut self,
+        rows: &mut dyn Rows,
+        mut has_backlog: bool,
+    ) -> Vec<RowRef> {
         let (mut old, mut next) = (Vec::new(), limits::EVENTS_PRUNE_EVERY_MS);
         for declared in tables::starting_with(SEALED_ORDER) {
             let has_more = declared.is_swept() && self.sweep_table(rows, declared, &mut old);
@@ -151,10 +155,11 @@ impl State {
     }
 
     /// Campaign tasks expire in the order in which they ended, which is indexed per tenant.
-    fn find_old_tasks(&mut self, rows: &dyn Rows, old: &mut Vec<RowRef>) -> bool {
+    fn find_old_tasks(&mut self, rows: &mut dyn Rows, old: &mut Vec<RowRef>) -> bool {
         let (limit, mut is_full) = (batch_size(Table::Task), false);
-        for tenant in self.sites.keys() {
-            let (kept_ms, before) = (TASK.retention_ms(self, Some(tenant), None), old.len());
+        let tenants: Vec<_> = self.sites.keys().cloned().collect();
+        for tenant in &tenants {
+            let (kept_ms, mut expired) = (TASK.retention_ms(self, Some(tenant), None), 0);
             let after = self.pruned.tasks.get(tenant).map(Vec::as_slice);
             for (key, _) in rows.scan(Table::TaskIndex, &task_keys::ended(tenant), after, limit) {
                 if task_keys::time_of(&key).is_none_or(|at| self.retention_age(None, at) <= kept_ms)
@@ -162,15 +167,15 @@ impl State {
                     break;
                 }
                 self.pruned.tasks.insert(tenant.clone(), key.clone());
-                old.push(
-                    match task_keys::id_of(&key).and_then(|id| read_task(rows, tenant, id)) {
-                        Some(task) => (Table::Task, task_keys::task(tenant, task.id)),
-                        // A dangling entry would be found again and again.
-                        None => (Table::TaskIndex, key),
-                    },
-                );
+                expired += 1;
+                match task_keys::id_of(&key).and_then(|id| read_task(rows, tenant, id)) {
+                    Some(task) if self.retain_suppression(rows, &task, kept_ms) => {}
+                    Some(task) => old.push((Table::Task, task_keys::task(tenant, task.id))),
+                    // A dangling entry would be found again and again.
+                    None => old.push((Table::TaskIndex, key)),
+                }
             }
-            is_full |= old.len() - before == limit;
+            is_full |= expired == limit;
         }
         is_full
     }

@@ -458,7 +458,10 @@ impl State {
         // Retention counts from a task's end, even if its customer is merged or its list is deleted later.
         let is_given = |before: &Task| {
             !before.state.is_open()
-                && (before.customer != task.customer || before.lead.list != task.lead.list)
+                && (before.customer != task.customer
+                    || before.lead.list != task.lead.list
+                    || before.lead.memberships.len() != task.lead.memberships.len())
+                && (before.lead.memberships.is_empty() || !task.state.is_open())
         };
         if !before.is_some_and(is_given) {
             task.changed_at = self.meta.now;
@@ -470,16 +473,7 @@ impl State {
             spec.content.score_task(before, &mut task);
         }
         self.assign_lane(before, &mut task);
-        let old = before.map_or_else(Vec::new, keys::index_rows);
-        let new = keys::index_rows(&task);
-        let mut writer = self.writer(rows);
-        for key in old.iter().filter(|key| !new.contains(key)) {
-            writer.delete(Table::TaskIndex, key);
-        }
-        for key in new.iter().filter(|key| !old.contains(key)) {
-            writer.put_bytes(Table::TaskIndex, key, Vec::new());
-        }
-        writer.put(Table::Task, &keys::task(&task.tenant, task.id), &task);
+        self.store_task(rows, before, &task);
         self.recount_lead(rows, before, Some(&task));
         // Formulas do not see when it is due.
         let same = |before: &Task| {
@@ -495,6 +489,37 @@ impl State {
         }
         row.counts.add(&task);
         row.responses.recount(before, &task);
+    }
+
+    /// Writes a task and its index rows, without touching its timestamp or any counter.
+    pub(super) fn store_task(&mut self, rows: &mut dyn Rows, before: Option<&Task>, task: &Task) {
+        let old = before.map_or_else(Vec::new, keys::index_rows);
+        let new = keys::index_rows(task);
+        let mut writer = self.writer(rows);
+        for key in old.iter().filter(|key| !new.contains(key)) {
+            writer.delete(Table::TaskIndex, key);
+        }
+        for key in new.iter().filter(|key| !old.contains(key)) {
+            writer.put_bytes(Table::TaskIndex, key, Vec::new());
+        }
+        writer.put(Table::Task, &keys::task(&task.tenant, task.id), task);
+    }
+
+    /// Reduces an expired lead to its suppression, if an import has renewed that within `kept_ms`. False otherwise.
+    pub(crate) fn retain_suppression(
+        &mut self,
+        rows: &mut dyn Rows,
+        task: &Task,
+        kept_ms: u64,
+    ) -> bool {
+        let renewed = task
+            .lead
+            .renewed_at
+            .filter(|at| *at > task.changed_at && self.retention_age(None, *at) <= kept_ms);
+        if let Some(at) = renewed {
+            self.store_task(rows, Some(task), &task.to_suppression(at));
+        }
+        renewed.is_some()
     }
 
     /// Removes the tasks of a customer who is deleted, in portions. The figures of campaigns stay. True if some may

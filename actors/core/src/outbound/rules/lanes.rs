@@ -180,7 +180,28 @@ impl State {
         Some(id)
     }
 
-    /// Settles the lane of a lead that is about to be written.
+    /// The list that should dial a lead: an active one before a paused one, then by priority. A tie keeps the current one.
+    pub(super) fn preferred_list(&self, task: &Task) -> Option<ListId> {
+        let shared = task.lead.memberships.iter().map(|one| one.list);
+        shared.chain([task.lead.list?]).max_by_key(|id| {
+            let list = self
+                .lead_lists
+                .get(&(task.tenant.clone(), task.campaign.clone(), *id))?;
+            let priority = if task.lead.is_priority {
+                0
+            } else {
+                list.priority
+            };
+            Some((
+                !list.is_deleted(),
+                !list.has_ended(self.meta.now),
+                !list.is_paused,
+                priority,
+            ))
+        })
+    }
+
+    /// Settles the list and lane of a lead that is about to be written.
     pub(crate) fn assign_lane(&self, before: Option<&Task>, task: &mut Task) {
         let has_had_attempt = |before: &Task| {
             before.is_in_progress()
@@ -194,6 +215,9 @@ impl State {
             return;
         }
         task.lead.closed = None;
+        if !task.lead.memberships.is_empty() {
+            *task = task.clone().on_list(self.preferred_list(task));
+        }
         if task.lead.list.is_some()
             && let Some(site) = self.site(&task.tenant)
             && let Some(spec) = site.campaign(&task.campaign)
@@ -209,6 +233,21 @@ impl State {
         before: Option<&Task>,
         after: Option<&Task>,
     ) {
+        let removed = before.map(|task| (task, false));
+        for (task, is_added) in removed.into_iter().chain(after.map(|task| (task, true))) {
+            for one in &task.lead.memberships {
+                let key = (task.tenant.clone(), task.campaign.clone(), one.list);
+                let Some(list) = self.lead_lists.get_mut(&key) else {
+                    continue;
+                };
+                if is_added {
+                    list.shared.add(task);
+                } else {
+                    list.shared.remove(task);
+                }
+                list.changed_at = self.meta.now;
+            }
+        }
         if let Some(task) = before
             && let Some(list) = task
                 .list_key()

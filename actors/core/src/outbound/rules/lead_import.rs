@@ -1,25 +1,32 @@
 //! Loads leads into a list. Each row is compared with all tasks of the campaign, whichever list they are on.
 //!
 //! Invariants: a person gets no second open lead; a finished one comes back only with `recycle`; a DNC mark or a
-//! finished status closes the person's open lead.
+//! finished status closes the person's open lead; a row never changes the name or numbers that another list has.
 
 use crate::crm::merge::canonical_id;
 use crate::ids::{ListId, TaskId, TenantId};
 use crate::limits;
 use crate::number::E164;
 use crate::operations::event::Value;
-use crate::outbound::lead::{Lead, LeadClosure};
+use crate::outbound::lead::{Lead, LeadClosure, is_heading};
+use crate::outbound::lead_id::IdMatch;
 use crate::outbound::list::DEFAULT_LIST;
 use crate::outbound::recipient::{EMAIL, address_key};
 use crate::outbound::rules::call_list::{PlannedTask, campaign_of, number_of};
-use crate::outbound::rules::lists::withdrawn;
-use crate::outbound::task::{Task, TaskState, is_do_not_call, read_task};
+use crate::outbound::task::{
+    NewTask, Task, TaskState, is_do_not_call, keys, read_task, tasks_by_index,
+};
 use crate::ports::Rows;
 use crate::site::Site;
 use crate::state::State;
 use crate::state::command::{LeadAction, LeadBatch, LeadsImported, NewLead, Rejection};
 
 const MARKED: &str = "marked do-not-call in a lead file";
+const AMBIGUOUS: &str = "a finished lead has this ID with another number, and may be the same person; if it is not, \
+    give the row another ID or none";
+const UNKNOWN_ID: &str = "no valid phone number, and no lead has this ID and name; add the number";
+const SHARED_ID: &str =
+    "no valid phone number, and several leads have this ID; add the number or the full name";
 
 /// What became of one row.
 enum RowResult {
@@ -28,6 +35,14 @@ enum RowResult {
     Skipped,
     Finished,
     DoNotCall,
+    Rejected(&'static str),
+}
+
+/// What else the user is told about a row.
+#[derive(Default)]
+struct RowNotes {
+    is_updated: bool,
+    is_ambiguous: bool,
 }
 
 impl State {
@@ -48,7 +63,8 @@ impl State {
         for (index, mut new) in (0u64..).zip(std::mem::take(&mut batch.leads)) {
             new.task.campaign = batch.campaign.clone();
             new.lead.list = list;
-            match self.import_lead(rows, &site, &batch, new) {
+            let mut notes = RowNotes::default();
+            match self.import_lead(rows, &site, &batch, new, &mut notes) {
                 Ok(RowResult::Added(id)) => (done.made, done.task) = (done.made + 1, Some(id)),
                 Ok(RowResult::Open(id, on)) => {
                     (done.known, done.task) = (done.known + 1, Some(id));
@@ -57,8 +73,11 @@ impl State {
                 Ok(RowResult::Skipped) => done.skipped += 1,
                 Ok(RowResult::Finished) => done.finished += 1,
                 Ok(RowResult::DoNotCall) => done.dnc.push(index),
+                Ok(RowResult::Rejected(why)) => done.refused.push((index, why.to_owned())),
                 Err(refusal) => done.refused.push((index, refusal.to_string())),
             }
+            done.updated += u64::from(notes.is_updated);
+            done.ambiguous.extend(notes.is_ambiguous.then_some(index));
         }
         if done.made > 0 {
             let fields = [
@@ -77,6 +96,7 @@ impl State {
         site: &Site,
         batch: &LeadBatch,
         new: NewLead,
+        notes: &mut RowNotes,
     ) -> Result<RowResult, Rejection> {
         let (tenant, action, mut wish) = (&site.tenant, new.action, new.task);
         wish.customer = wish.customer.map(|id| canonical_id(rows, tenant, id));
@@ -85,6 +105,12 @@ impl State {
             .values
             .get(EMAIL)
             .and_then(|text| address_key(text));
+        if action != LeadAction::Dial
+            && number_of(rows, tenant, &wish, address).is_err()
+            && let Err(why) = self.complete_by_id(rows, tenant, &new.lead, &mut wish)
+        {
+            return Ok(RowResult::Rejected(why));
+        }
         let further = new.lead.alternates.iter().chain(&new.lead.other_numbers);
         let mut recipients = wish
             .number
@@ -106,14 +132,30 @@ impl State {
         let mut task = self.build_task(tenant, planned);
         task.lead = new.lead;
         let marked = task.known_numbers();
-        let (same, others): (Vec<Task>, Vec<Task>) = task
+        let (mut same, mut others): (Vec<Task>, Vec<Task>) = task
             .related_tasks(rows)
             .into_iter()
             .partition(|other| task.is_same_lead(other));
         drop_shared_numbers(&mut task, &others);
+        let is_identified = same.iter().any(|other| task.has_same_id(other));
+        others.retain(|other| {
+            !is_identified
+                && task.lead.id_match(&other.lead) == IdMatch::Ambiguous
+                && task.data.appointment == other.data.appointment
+        });
+        for other in same.iter_mut().chain(&mut others) {
+            self.renew_suppression(rows, other);
+        }
+        notes.is_ambiguous =
+            action != LeadAction::Dial && others.iter().any(|other| other.state.is_open());
+        let forbids =
+            |other: &Task| other.state == TaskState::Never || stays_closed(other, batch.recycle);
+        if is_open && same.is_empty() && others.iter().any(forbids) {
+            return Ok(RowResult::Rejected(AMBIGUOUS));
+        }
         match action {
             LeadAction::Dial if is_open => {
-                return Ok(self.add_open_lead(rows, site, task, same, batch.recycle));
+                return Ok(self.add_open_lead(rows, site, task, same, batch.recycle, notes));
             }
             LeadAction::Dial => {}
             LeadAction::Finish => {
@@ -121,17 +163,24 @@ impl State {
                 return Ok(RowResult::Finished);
             }
             LeadAction::DoNotCall | LeadAction::Suppress => {
-                let own = same
-                    .iter()
-                    .filter(|other| task.lead.has_same_id(&other.lead));
+                let own = same.iter().filter(|other| task.has_same_id(other));
                 let list = (tenant, batch.dnc_list.as_ref());
-                for number in own.flat_map(Task::numbers).chain(marked).chain(address) {
+                let shared = own
+                    .clone()
+                    .flat_map(|other| &other.lead.memberships)
+                    .flat_map(|one| &one.numbers);
+                for number in own
+                    .flat_map(Task::numbers)
+                    .chain(shared.copied())
+                    .chain(marked)
+                    .chain(address)
+                {
                     self.add_to_dnc(rows, list, number, (MARKED.to_owned(), None));
                 }
             }
         }
         for other in &same {
-            self.block_lead(rows, other.id, &task);
+            self.block_lead(rows, other.id, &task, action != LeadAction::Dial);
         }
         // A named list keeps the rows that the DNC list blocks, so that its export accounts for them.
         let is_kept = action == LeadAction::DoNotCall
@@ -143,6 +192,38 @@ impl State {
         Ok(RowResult::DoNotCall)
     }
 
+    /// Gives a row without a number the recipient of the lead with its ID, if it has an ID.
+    fn complete_by_id(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        row: &Lead,
+        wish: &mut NewTask,
+    ) -> Result<(), &'static str> {
+        let Some(hash) = row.id_hash else {
+            return Ok(());
+        };
+        let prefix = keys::by_external_id(tenant, &wish.campaign, hash);
+        let mut found = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
+        found.retain(|one| self.is_current_custody(tenant, &one.campaign, one.id.0));
+        let task = identify(row, &found)?.clone();
+        (wish.number, wish.customer, wish.data) = (Some(task.number), task.customer, task.data);
+        Ok(())
+    }
+
+    /// Notes that a file still names a finished lead. The retention of its calls is unaffected.
+    fn renew_suppression(&mut self, rows: &mut dyn Rows, task: &mut Task) {
+        let since = task
+            .lead
+            .renewed_at
+            .map_or(task.changed_at, |at| at.max(task.changed_at));
+        if task.is_finished() && self.retention_age(None, since) > limits::LEAD_RENEWAL_MS {
+            let before = task.clone();
+            task.lead.renewed_at = Some(self.meta.now);
+            self.store_task(rows, Some(&before), task);
+        }
+    }
+
     /// `same` has the person's tasks, newest first.
     fn add_open_lead(
         &mut self,
@@ -151,6 +232,7 @@ impl State {
         task: Task,
         mut same: Vec<Task>,
         recycle: bool,
+        notes: &mut RowNotes,
     ) -> RowResult {
         for other in &mut same {
             // The sweep of an ended list may not have reached it yet.
@@ -159,8 +241,7 @@ impl State {
                     .list_of(other)
                     .is_some_and(|list| list.has_ended(self.meta.now))
             {
-                let closed = withdrawn(other);
-                self.write_task(rows, Some(other), closed);
+                self.settle_lead(rows, other);
                 if let Some(stored) = read_task(rows, &site.tenant, other.id) {
                     *other = stored;
                 }
@@ -179,44 +260,43 @@ impl State {
             other.state.is_open() || other.data.appointment.is_some() && !other.is_last
         };
         let open = same.iter().filter(is_open);
-        if let Some(open) = open.min_by_key(|other| !task.lead.has_same_id(&other.lead)) {
-            let list = self.update_lead(rows, open, &task, &same);
-            return RowResult::Open(open.id, list);
+        if let Some(open) = open.min_by_key(|other| !task.has_same_id(other)) {
+            notes.is_updated = self.update_lead(rows, open, &task, &same);
+            return RowResult::Open(open.id, open.lead.list);
         }
-        // `recycle` does not override a status, which may be from another row of the same file.
-        let stays_closed = |other: &&Task| {
-            other.is_finished()
-                && (!recycle
-                    || other.lead.closed == Some(LeadClosure::FileStatus)
-                        && other.lead.list.is_some())
-        };
-        if let Some(finished) = same.iter().find(stays_closed) {
-            self.update_lead(rows, finished, &task, &same);
+        if let Some(finished) = same.iter().find(|other| stays_closed(other, recycle)) {
+            notes.is_updated = self.update_lead(rows, finished, &task, &same);
             return RowResult::Skipped;
         }
         RowResult::Added(self.insert_task(rows, task))
     }
 
-    /// Applies a newer row to a stored lead, and returns its list. Only the same ID can correct its numbers.
+    /// Adds a stored lead to the row's list, or updates its row there. Only the same ID can correct its numbers.
+    /// True if an existing row has changed.
     fn update_lead(
         &mut self,
         rows: &mut dyn Rows,
         before: &Task,
         row: &Task,
         same: &[Task],
-    ) -> Option<ListId> {
+    ) -> bool {
+        if !self.is_current_custody(&before.tenant, &before.campaign, before.id.0) {
+            return false;
+        }
         let mut task = before.clone();
-        let is_current = self.is_current_custody(&task.tenant, &task.campaign, task.id.0);
-        let has_same_id = is_current && row.lead.has_same_id(&task.lead);
+        if task.lead.list.is_some() {
+            add_membership(&mut task, row, same);
+            task = task.on_list(row.lead.list);
+        }
+        let stored = task.to_membership();
+        let has_same_id = task.lead.list == row.lead.list && row.has_same_id(before);
         if has_same_id {
             correct_numbers(&mut task, row, same);
         }
-        let is_promoted = is_current && row.lead.is_priority && task.is_waiting();
+        let is_promoted = row.lead.is_priority && task.is_waiting();
         if is_promoted {
             (task.due, task.agent, task.lead.is_priority) = (row.due, row.agent.clone(), true);
-            if task.lead.list.is_none() || self.is_list_inactive(&task) {
-                task.lead.list = row.lead.list;
-            }
+            task.lead.list = row.lead.list;
         }
         if (has_same_id || is_promoted) && task.state.is_open() {
             let (mut lead, list) = (task.lead.clone(), task.list_key());
@@ -231,11 +311,43 @@ impl State {
                 task.data.values.extend(row.data.values.clone());
             }
         }
-        let list = task.lead.list;
+        let is_updated = task.to_membership() != stored;
+        if !is_promoted && task.lead.list != before.lead.list {
+            task = task.on_list(before.lead.list);
+            task.is_main_number = before.is_main_number;
+        }
         if task != *before {
             self.write_task(rows, Some(before), task);
         }
-        list
+        is_updated
+    }
+
+    /// Copies a closing row's status into the status column of each of the lead's lists.
+    fn copy_status(&self, task: &mut Task, row: &Lead) {
+        if row.status.is_empty() {
+            return;
+        }
+        let is_status = |heading: &&String| {
+            is_heading(heading, "status")
+                || row
+                    .columns
+                    .iter()
+                    .any(|(own, value)| *value == row.status && is_heading(heading, own))
+        };
+        let shared = task
+            .lead
+            .memberships
+            .iter_mut()
+            .map(|one| (one.list, &mut one.columns));
+        for (id, columns) in shared.chain(task.lead.list.zip(Some(&mut task.lead.columns))) {
+            let key = (task.tenant.clone(), task.campaign.clone(), id);
+            let Some(list) = self.lead_lists.get(&key) else {
+                continue;
+            };
+            for heading in list.columns.iter().filter(is_status) {
+                set_column(columns, heading, &row.status);
+            }
+        }
     }
 
     fn add_finished_lead(&mut self, rows: &mut dyn Rows, mut row: Task, same: &[Task]) {
@@ -260,7 +372,8 @@ impl State {
                 task.lead.status.clone_from(&row.lead.status);
             }
             finish(&mut task);
-            remember_numbers(&mut task, row.known_numbers());
+            self.copy_status(&mut task, &row.lead);
+            task.remember_numbers(row.known_numbers());
             if before.is_waiting() {
                 self.task_event("task.done", &task, None);
             }
@@ -275,18 +388,22 @@ impl State {
     }
 
     /// Closes a lead as do-not-call, even if it is finished or lacks the blocked number.
-    fn block_lead(&mut self, rows: &mut dyn Rows, tenant: &TenantId, id: TaskId) {
-        let Some(before) =
-            read_task(rows, &row.tenant, id).filter(|task| task.state != TaskState::Never)
-        else {
+    fn block_lead(&mut self, rows: &mut dyn Rows, id: TaskId, row: &Task, is_marked: bool) {
+        let Some(before) = read_task(rows, &row.tenant, id) else {
             return;
         };
-        let task = Task {
-            state: TaskState::Never,
-            ..before.clone()
-        };
-        self.task_event("task.never", &task, before.call());
-        self.write_task(rows, Some(&before), task);
+        let mut task = before.clone();
+        if is_marked {
+            self.copy_status(&mut task, &row.lead);
+        }
+        if task.state != TaskState::Never {
+            task.state = TaskState::Never;
+            task.remember_numbers(row.known_numbers());
+            self.task_event("task.never", &task, before.call());
+        }
+        if task != before {
+            self.write_task(rows, Some(&before), task);
+        }
     }
 }
 
@@ -306,7 +423,7 @@ fn correct_numbers(task: &mut Task, row: &Task, same: &[Task]) {
     let known = task.known_numbers();
     let others = same
         .iter()
-        .filter(|other| !other.lead.has_same_id(&row.lead));
+        .filter(|other| other.id != task.id && !row.has_same_id(other));
     let taken: Vec<E164> = others.flat_map(Task::known_numbers).collect();
     let mut numbers = row.numbers();
     numbers.retain(|number| known.contains(number) || !taken.contains(number));
@@ -317,33 +434,92 @@ fn correct_numbers(task: &mut Task, row: &Task, same: &[Task]) {
     if let Some((primary, alternates)) = numbers.split_first() {
         (task.number, task.is_main_number) = (*primary, row.is_main_number);
         (task.lead.alternates, task.lead.other_numbers) = (alternates.to_vec(), Vec::new());
-        remember_numbers(task, known);
-    } else if task.is_waiting() {
+        task.remember_numbers(known);
+    } else if task.is_waiting() && task.lead.memberships.is_empty() {
         (task.state, task.is_last) = (TaskState::Done, true);
         "its corrected number belongs to another lead".clone_into(&mut task.note);
     }
 }
 
-fn remember_numbers(task: &mut Task, numbers: Vec<E164>) {
-    let known = task.known_numbers();
-    let other = &mut task.lead.other_numbers;
-    other.extend(numbers.into_iter().filter(|number| !known.contains(number)));
-    other.truncate(limits::LEAD_OTHER_NUMBERS);
+/// `recycle` does not override a status, which may be from another row of the same file.
+fn stays_closed(task: &Task, recycle: bool) -> bool {
+    task.is_finished()
+        && (!recycle
+            || task.lead.closed == Some(LeadClosure::FileStatus) && task.lead.list.is_some())
 }
 
-/// Values that the newer row lacks are kept.
-fn merge_details(lead: &mut Lead, row: &Lead) {
-    for (heading, value) in &row.columns {
-        match lead.columns.iter_mut().find(|(own, _)| own == heading) {
-            Some((_, own)) => own.clone_from(value),
-            None => lead.columns.push((heading.clone(), value.clone())),
-        }
+/// The lead that a row without a number refers to, among those with its ID.
+fn identify<'t>(row: &Lead, found: &'t [Task]) -> Result<&'t Task, &'static str> {
+    let best = found
+        .iter()
+        .map(|one| row.id_match(&one.lead))
+        .max()
+        .filter(|best| *best != IdMatch::Different);
+    let mut candidates = found
+        .iter()
+        .filter(|one| Some(row.id_match(&one.lead)) == best);
+    let first = candidates.next().ok_or(UNKNOWN_ID)?;
+    candidates
+        .all(|one| first.has_same_id(one))
+        .then_some(first)
+        .ok_or(SHARED_ID)
+}
+
+/// Puts an open lead on the row's list too, without the numbers of other leads. At the limit, it leaves its oldest list.
+fn add_membership(task: &mut Task, row: &Task, same: &[Task]) {
+    let is_member = task.lead.list == row.lead.list
+        || task
+            .lead
+            .memberships
+            .iter()
+            .any(|one| Some(one.list) == row.lead.list);
+    if is_member || !task.state.is_open() {
+        return;
     }
+    let Some(mut added) = row.to_membership() else {
+        return;
+    };
+    let known = task.known_numbers();
+    let taken: Vec<E164> = same.iter().flat_map(Task::known_numbers).collect();
+    added
+        .numbers
+        .retain(|number| known.contains(number) || !taken.contains(number));
+    let lead = &mut task.lead;
+    lead.memberships.sort_by_key(|one| one.list);
+    if lead.memberships.len() >= limits::LEAD_MEMBERSHIPS {
+        lead.memberships.remove(0);
+    }
+    // A known time zone restricts the calling hours on either list.
+    if added.time_zones.is_empty() {
+        added.time_zones.clone_from(&lead.time_zones);
+    } else if lead.time_zones.is_empty() {
+        lead.time_zones.clone_from(&added.time_zones);
+    }
+    lead.memberships.push(added);
+    merge_emails(lead, &row.lead);
+}
+
+fn set_column(columns: &mut Vec<(String, String)>, heading: &str, value: &str) {
+    match columns.iter_mut().find(|(own, _)| own == heading) {
+        Some((_, own)) => value.clone_into(own),
+        None => columns.push((heading.to_owned(), value.to_owned())),
+    }
+}
+
+fn merge_emails(lead: &mut Lead, row: &Lead) {
     for address in &row.emails {
         if !lead.emails.contains(address) {
             lead.emails.push(address.clone());
         }
     }
+}
+
+/// Values that the newer row lacks are kept.
+fn merge_details(lead: &mut Lead, row: &Lead) {
+    for (heading, value) in &row.columns {
+        set_column(&mut lead.columns, heading, value);
+    }
+    merge_emails(lead, row);
     if !row.time_zones.is_empty() {
         lead.time_zones.clone_from(&row.time_zones);
     }

@@ -1,5 +1,5 @@
-//! Managing lead lists. Settings change only the list's row. Recycling, expiry and deletion visit the leads in bounded
-//! steps, whose cursor is replicated, so they continue after a failover.
+//! Managing lead lists. Settings change only the list's row. Recycling, expiry, deletion and reassignment visit the
+//! leads in bounded steps, whose cursor is replicated, so they continue after a failover.
 
 use crate::ids::{ListId, TenantId};
 use crate::limits;
@@ -46,6 +46,9 @@ impl State {
         if is_new || is_changed {
             self.list_event(&list, if is_new { "created" } else { "updated" });
         }
+        if is_changed && !is_new {
+            self.request_reassign(&mut list);
+        }
         let id = list.id;
         list.revision += 1;
         self.lead_lists.insert(list);
@@ -60,6 +63,11 @@ impl State {
         let now = self.meta.now;
         let list = self.lead_lists.get(key).cloned();
         let mut list = list.ok_or_else(|| Rejection::NotFound(key.2.to_string()))?;
+        // A reassignment yields to the user's operation, and restarts afterwards.
+        list.needs_reassign |= list
+            .sweep
+            .take_if(|sweep| sweep.action == SweepAction::Reassign)
+            .is_some();
         let start = |action| {
             Some(ListSweep {
                 action,
@@ -72,6 +80,7 @@ impl State {
             ListChange::Set(settings) if !list.is_deleted() => {
                 if configure(&mut list, settings, now) {
                     self.list_event(&list, "updated");
+                    self.request_reassign(&mut list);
                 }
             }
             ListChange::Recycle(filter) if list.sweep.is_none() => {
@@ -89,6 +98,13 @@ impl State {
         self.lead_lists.insert(list);
         self.batch.tasks.sweeps_lists = true;
         Ok(())
+    }
+
+    fn request_reassign(&mut self, list: &mut LeadList) {
+        list.needs_reassign = self
+            .lists_of(&list.tenant, &list.campaign)
+            .any(|one| one.shared.tasks.remaining() > 0);
+        self.batch.tasks.sweeps_lists |= list.needs_reassign;
     }
 
     /// Cancels the previews of leads that were closed, or whose list is no longer active.
@@ -114,6 +130,7 @@ impl State {
             .filter_map(|(key, list)| Some((key.clone(), self.due_sweep(list)?)));
         for (key, action) in due.collect::<Vec<_>>() {
             if let Some(list) = self.lead_lists.get_mut(&key) {
+                list.needs_reassign &= action != SweepAction::Reassign;
                 list.sweep = Some(ListSweep {
                     action,
                     after: None,
@@ -128,7 +145,12 @@ impl State {
             self.step_sweep(rows, &key);
         }
         let is_releasing = self.step_cap_release(rows).is_some();
-        if is_releasing || self.lead_lists.values().any(|list| list.sweep.is_some()) {
+        if is_releasing
+            || self
+                .lead_lists
+                .values()
+                .any(|list| list.sweep.is_some() || list.needs_reassign)
+        {
             // Aligned, so that steps from different causes share one deadline.
             let step = limits::LIST_STEP_MS;
             self.set_deadline(
@@ -139,14 +161,20 @@ impl State {
     }
 
     fn due_sweep(&self, list: &LeadList) -> Option<SweepAction> {
-        if list.sweep.is_some() || self.meta.clock.is_unconfirmed() {
+        if list.sweep.is_some() {
             return None;
         }
-        if list.has_ended(self.meta.now) && !list.lanes.is_empty() {
+        let is_confirmed = !self.meta.clock.is_unconfirmed();
+        if is_confirmed && list.has_ended(self.meta.now) && !list.lanes.is_empty() {
             return Some(SweepAction::Expire);
         }
+        if list.needs_reassign {
+            return Some(SweepAction::Reassign);
+        }
         let kept_ms = TASK.retention_ms(self, Some(&list.tenant), None);
-        (list.counts.tasks.remaining() == 0 && self.retention_age(None, list.changed_at) > kept_ms)
+        (is_confirmed
+            && list.counts.tasks.remaining() + list.shared.tasks.remaining() == 0
+            && self.retention_age(None, list.changed_at) > kept_ms)
             .then_some(SweepAction::Delete)
     }
 
@@ -172,11 +200,14 @@ impl State {
                     list.recycled += u64::from(is_reopened);
                     list.not_recycled += u64::from(!is_reopened);
                 }
-                SweepAction::Expire if task.is_waiting() => {
-                    self.write_task(rows, Some(&task), withdrawn(&task))
+                SweepAction::Expire | SweepAction::Reassign if task.is_waiting() => {
+                    self.settle_lead(rows, &task)
                 }
-                SweepAction::Delete => self.delete_lead(rows, &task),
-                SweepAction::Recycle(_) | SweepAction::Expire => {}
+                SweepAction::Delete if task.lead.memberships.is_empty() => {
+                    self.delete_lead(rows, &task)
+                }
+                SweepAction::Delete => self.remove_membership(rows, &task, id),
+                SweepAction::Recycle(_) | SweepAction::Expire | SweepAction::Reassign => {}
             }
         }
         let list = self.lead_lists.get_mut(key)?;
@@ -189,9 +220,37 @@ impl State {
             SweepAction::Recycle(_) => (list.clone(), "recycled"),
             SweepAction::Expire => (list.clone(), "expired"),
             SweepAction::Delete => (self.lead_lists.remove(key)?, "deleted"),
+            SweepAction::Reassign => return Some(()),
         };
         self.list_event(&list, change);
         Some(())
+    }
+
+    /// Moves a waiting lead to the list that should dial it, or closes it if all its lists have ended.
+    pub(super) fn settle_lead(&mut self, rows: &mut dyn Rows, before: &Task) {
+        let task = before.clone().on_list(self.preferred_list(before));
+        if self
+            .list_of(&task)
+            .is_some_and(|list| list.has_ended(self.meta.now))
+        {
+            self.write_task(rows, Some(before), withdrawn(before));
+        } else if task.lead.list != before.lead.list {
+            self.write_task(rows, Some(before), task);
+        }
+    }
+
+    /// Takes a lead off one of its several lists.
+    fn remove_membership(&mut self, rows: &mut dyn Rows, before: &Task, list: ListId) {
+        let mut task = before.clone();
+        if task.lead.list == Some(list) {
+            let next = self.preferred_list(before).filter(|id| *id != list);
+            task = task.on_list(next.or(before.lead.memberships.first().map(|one| one.list)));
+        }
+        task.lead.memberships.retain(|one| one.list != list);
+        if task.is_attempted() || task.is_finished() {
+            task.remember_numbers(before.known_numbers());
+        }
+        self.write_task(rows, Some(before), task);
     }
 
     /// False if the person is on the DNC list, has an open or newer lead, or has had all calls that a task may have.
@@ -279,7 +338,7 @@ fn configure(list: &mut LeadList, settings: ListSettings, now: TimeMs) -> bool {
 }
 
 /// A lead after its list has ended. A call that was promised for a case leaves the list and stays open.
-pub(super) fn withdrawn(before: &Task) -> Task {
+fn withdrawn(before: &Task) -> Task {
     let mut task = before.clone();
     if task.state.is_open() && task.case.is_some() {
         task.lead.list = None;
@@ -294,10 +353,12 @@ pub(super) fn withdrawn(before: &Task) -> Task {
     task
 }
 
-/// A lead that awaits an automatic retry can be selected too, but not a scheduled callback.
+/// A lead that awaits an automatic retry can be selected too, but not a scheduled callback. No result selects a
+/// converted lead.
 fn is_selected(filter: &RecycleFilter, task: &Task) -> bool {
     let awaits_retry = task.state == TaskState::Again && task.tries > 0 && task.agreed.is_none();
-    let has_result = |result: &str| filter.results.iter().any(|one| one == result);
+    let has_result =
+        |result: &str| !task.is_converted() && filter.results.iter().any(|one| one == result);
     let has_outcome = |group: &String| {
         let rest = task
             .outcome()

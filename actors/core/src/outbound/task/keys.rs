@@ -196,7 +196,10 @@ pub fn index_rows(task: &Task) -> Vec<Vec<u8>> {
         lead.list
             .map(|list| list_member(tenant, list, (lead.line, id))),
     );
-    if let Some(hash) = lead.id_hash {
+    for one in &lead.memberships {
+        rows.push(list_member(tenant, one.list, (one.line, id)));
+    }
+    for hash in lead.id_hashes() {
         rows.push(newest_first(
             by_external_id(tenant, &task.campaign, hash),
             id,

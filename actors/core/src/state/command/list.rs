@@ -116,7 +116,7 @@ pub struct LeadsImported {
     pub made: u64,
     /// Rows whose person has an open lead.
     pub known: u64,
-    /// Those of them whose lead is not on this list.
+    /// Those of them whose lead is also on another list, or on none.
     pub elsewhere: u64,
     /// Rows whose person has a finished lead.
     pub skipped: u64,
@@ -128,4 +128,10 @@ pub struct LeadsImported {
     pub refused: Vec<(u64, String)>,
     /// The last lead that counts in `made` or `known`.
     pub task: Option<TaskId>,
+    /// Rows that changed the numbers or columns of a lead on this list.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub updated: u64,
+    /// Closing rows that share only their ID with a lead, which stays open.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub ambiguous: Vec<u64>,
 }

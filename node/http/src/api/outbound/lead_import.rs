@@ -22,6 +22,7 @@ use super::lists;
 use crate::limits;
 
 const BLOCKED: &str = "the lead is marked do-not-call, or is on the DNC list";
+const AMBIGUOUS: &str = "a lead with this ID and another number stays open; if it is the same person, import the row with that number";
 
 pub async fn into_default(
     reader: Reader,
@@ -263,6 +264,17 @@ fn add_up(total: &mut api::TasksImported, done: LeadsImported, leads: &[NewLead]
     total.made += done.made;
     total.known += done.known;
     total.elsewhere += done.elsewhere;
+    total.updated += done.updated;
+    let ambiguous = done
+        .ambiguous
+        .iter()
+        .filter_map(|index| leads.get(usize::try_from(*index).ok()?));
+    total
+        .warnings
+        .extend(ambiguous.map(|new| api::CustomerReject {
+            line: new.lead.line,
+            reason: AMBIGUOUS.to_owned(),
+        }));
     total.reached += done.skipped;
     total.finished += done.finished;
     total.dnc += done.dnc.len() as u64;

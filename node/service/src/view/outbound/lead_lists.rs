@@ -22,7 +22,12 @@ pub fn list(row: &LeadList, now: TimeMs) -> api::LeadList {
         SweepAction::Recycle(_) => "recycle",
         SweepAction::Expire => "expire",
         SweepAction::Delete => "delete",
+        SweepAction::Reassign => "reassign",
     });
+    let mut results = row.counts.results.clone();
+    for (result, count) in &row.shared.results {
+        *results.entry(result.clone()).or_default() += count;
+    }
     api::LeadList {
         campaign: row.campaign.to_string(),
         name: row.name.clone(),
@@ -32,12 +37,12 @@ pub fn list(row: &LeadList, now: TimeMs) -> api::LeadList {
         expires_at: row.expires_at.map(TimeMs::rfc3339),
         created_at: row.created_at.rfc3339(),
         columns: row.columns.clone(),
-        leads: row.counts.tasks.total(),
-        left: row.counts.tasks.remaining(),
-        attempted: row.counts.attempted,
-        reached: row.counts.tasks.reached,
-        converted: row.counts.converted,
-        results: row.counts.results.clone(),
+        leads: row.counts.tasks.total() + row.shared.tasks.total(),
+        left: row.counts.tasks.remaining() + row.shared.tasks.remaining(),
+        attempted: row.counts.attempted + row.shared.attempted,
+        reached: row.counts.tasks.reached + row.shared.tasks.reached,
+        converted: row.counts.converted + row.shared.converted,
+        results,
         recycled: row.recycled,
         not_recycled: row.not_recycled,
     }
