@@ -72,7 +72,8 @@ pub fn is_dead(dialled: &str) -> bool {
 pub fn manage(world: &mut World, state: &State) -> Option<TaskChange> {
     let person = world.now() / NEW_PERSON_MS + world.chance.within(1, PEOPLE);
     let campaign = *world.chance.pick(&CAMPAIGNS)?;
-    let list = state.list_named(&tenant(), &campaign.into(), list_of(person));
+    let name = *world.chance.pick(lists_of(person))?;
+    let list = state.list_named(&tenant(), &campaign.into(), name);
     let change = match (world.chance.within(0, 19), list) {
         (0, _) if world.books.may_opt_out(&world.plan) => {
             let number = number(person, world.chance.within(0, PHONES - 1))?;
@@ -104,7 +105,7 @@ pub fn manage(world: &mut World, state: &State) -> Option<TaskChange> {
             .to_vec(),
             ..RecycleFilter::default()
         }),
-        _ => return Some(import(world, campaign, person)),
+        _ => return Some(import(world, campaign, name, person)),
     };
     Some(TaskChange::ChangeList {
         campaign: campaign.into(),
@@ -113,7 +114,7 @@ pub fn manage(world: &mut World, state: &State) -> Option<TaskChange> {
     })
 }
 
-fn import(world: &mut World, campaign: &str, person: u64) -> TaskChange {
+fn import(world: &mut World, campaign: &str, list: &str, person: u64) -> TaskChange {
     let first = world.chance.within(0, PHONES - 1);
     let mut numbers = (0..PHONES).filter_map(|n| number(person, (first + n) % PHONES));
     let mut new = NewLead::from(NewTask {
@@ -134,7 +135,7 @@ fn import(world: &mut World, campaign: &str, person: u64) -> TaskChange {
     }
     TaskChange::Import(LeadBatch {
         recycle: world.chance.once_in(300),
-        ..LeadBatch::new(campaign.into(), list_of(person), vec![new])
+        ..LeadBatch::new(campaign.into(), list, vec![new])
     })
 }
 
@@ -164,10 +165,11 @@ impl World {
             let Some((task, person)) = call.task.as_ref().and_then(with_person) else {
                 continue;
             };
-            let list = state.list_named(&tenant(), &task.campaign, list_of(person));
-            if call.id.index() == state.meta.index
-                && list.is_some_and(|list| was_paused.contains(&(list.id, list.revision)))
-            {
+            let is_paused = |name: &&str| {
+                let list = state.list_named(&tenant(), &task.campaign, name);
+                list.is_some_and(|list| was_paused.contains(&(list.id, list.revision)))
+            };
+            if call.id.index() == state.meta.index && lists_of(person).iter().all(is_paused) {
                 self.broken(
                     "forbidden-call",
                     format!("{} is for a paused list", call.id),
@@ -228,6 +230,15 @@ pub fn check_lists(tasks: &[Task], state: &State) -> Result<(), String> {
                 *head = own.min(*head);
             }
         }
+        let mut shared = ListCounts::default();
+        for task in tasks {
+            if task.lead.memberships.iter().any(|one| one.list == list.id) {
+                shared.add(task);
+            }
+        }
+        if shared != list.shared {
+            return Err(format!("{list:?} should share {shared:?}"));
+        }
         let lanes = list
             .lanes
             .iter()
@@ -254,10 +265,11 @@ fn number(person: u64, phone: u64) -> Option<E164> {
     E164::from_digits(&format!("{PREFIX}{person:06}{phone}"))
 }
 
-fn list_of(person: u64) -> &'static str {
-    if person.is_multiple_of(2) {
-        "even"
-    } else {
-        "odd"
+/// The lists that a person may be imported into.
+fn lists_of(person: u64) -> &'static [&'static str] {
+    match person % 3 {
+        0 => &["spring"],
+        1 => &["autumn"],
+        _ => &["spring", "autumn"],
     }
 }

@@ -82,12 +82,13 @@ fn the_same_seed_is_the_same_run_to_the_last_line() {
 
 #[test]
 fn some_seeds_of_faults_break_nothing() {
-    let outcomes = run_all(1..13, |seed| match seed {
+    let mut outcomes = run_all(1..13, |seed| match seed {
         7 => with_channels(seed, 1),
         8 => with_channels(seed, FEATURE_LEVEL),
         _ => brief(seed),
     });
     nothing_is_broken(&outcomes);
+    let mut spare_seeds = 13..21;
     for activity in [
         "messages handled",
         "clock steps",
@@ -104,10 +105,17 @@ fn some_seeds_of_faults_break_nothing() {
         "erasures verified",
         "upgrades",
     ] {
-        let counts = outcomes.iter().filter_map(|one| one.counts.get(activity));
-        let sum: u64 = counts.sum();
-        println!("{activity}: {sum}");
-        assert!(sum > 0, "no {activity}");
+        // Any change to the simulator reshuffles the runs, so a rare activity may need further seeds.
+        while !outcomes
+            .iter()
+            .any(|one| one.counts.get(activity) > Some(&0))
+        {
+            let seed = spare_seeds
+                .next()
+                .unwrap_or_else(|| panic!("no {activity}"));
+            outcomes.push(run(with_channels(seed, FEATURE_LEVEL)));
+            nothing_is_broken(&outcomes);
+        }
     }
     let traces: BTreeSet<&String> = outcomes.iter().map(|outcome| &outcome.hash).collect();
     assert_eq!(traces.len(), outcomes.len(), "each seed is another run");
