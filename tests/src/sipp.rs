@@ -326,6 +326,15 @@ fn read_counts(path: &Path) -> Option<Counts> {
     })
 }
 
+/// The keyword that answers a digest challenge. SIPp hex-decodes any password that starts with `0x`, as one in 1,024
+/// generated ones does, so it is always given in hex.
+pub fn authentication(user: &str, password: &str) -> String {
+    format!(
+        "[authentication username={user} password=0x{}]",
+        hex::encode(password)
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -11,7 +11,7 @@ use strowger_tests::api::Api;
 use strowger_tests::cluster::{Cluster, GREETING_HZ, MUSIC_HZ, node_number};
 use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{eventually, within_time};
-use strowger_tests::sipp::Sipp;
+use strowger_tests::sipp::{Sipp, authentication};
 
 const SOON: Duration = Duration::from_secs(15);
 /// On an idle machine, all service addresses take new calls this long after a kill.
@@ -431,9 +431,7 @@ fn register_over_tcp(cluster: &Cluster, address: SocketAddr) {
     let counts = Sipp::new("register", (local(80), port).into())
         .tcp()
         .to(address, "0")
-        .rows([format!(
-            "{user};[authentication username={user} password={secret}]"
-        )])
+        .rows([format!("{user};{}", authentication(&user, &secret))])
         .timeout(Duration::from_secs(10))
         .run();
     assert_eq!(

@@ -16,7 +16,7 @@ use strowger_tests::agent_calls::quantile;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::light_talks::{LightTalks, Pair};
 use strowger_tests::phone::Login;
-use strowger_tests::sipp::Sipp;
+use strowger_tests::sipp::{Sipp, authentication};
 
 use self::crowd::Crowd;
 use self::nodes::Nodes;
@@ -245,7 +245,7 @@ fn login(n: u32) -> Login {
 /// A row for SIPp: an extension and its digest.
 fn row(n: u32) -> String {
     let Login { name, password } = login(n);
-    format!("{name};[authentication username={name} password={password}]")
+    format!("{name};{}", authentication(&name, &password))
 }
 
 /// Phones that send to one server. The demonstration trusts their address.

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phase, Phone, Policy};
 use strowger_tests::poll::eventually;
-use strowger_tests::sipp::{Running, Sipp};
+use strowger_tests::sipp::{Running, Sipp, authentication};
 
 use super::apart::SOON;
 
@@ -31,7 +31,7 @@ fn thief(cluster: &Cluster, node: u64) -> Running {
     let server = held.find(|server| cluster.holder(**server) == node);
     let server = *server.expect("every node holds an address");
     let password = cluster.password("1001");
-    let login = format!("[authentication username=1001 password={password}]");
+    let login = authentication("1001", &password);
     let seconds = u32::try_from(LOAD.as_secs()).expect("small");
     let port = 5_090 + u16::try_from(node).expect("small");
     Sipp::new(

@@ -15,7 +15,7 @@ use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::{Cluster, MUSIC_HZ, node_number};
 use strowger_tests::phone::Phase;
 use strowger_tests::poll::eventually;
-use strowger_tests::sipp::Sipp;
+use strowger_tests::sipp::{Sipp, authentication};
 use strowger_tests::softphone::{Line, Softphone, Softphones};
 
 use super::house::{SOON, story};
@@ -271,7 +271,7 @@ fn connects_too_early(
     let (a, b) = (first.extension, second.extension);
     println!("{SIPP} connects {a} with {b}, where it still rings:");
     let secret = exchange.cluster.password(SIPP);
-    let login = format!("[authentication username={SIPP} password={secret}]");
+    let login = authentication(SIPP, &secret);
     let place = SocketAddr::from(([127, 0, 0, 84], 5_060));
     let rung = second.asking().phases().len();
     let sipp = Sipp::new("transfer_ringing", place)
