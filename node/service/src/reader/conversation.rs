@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::Reader;
 use super::rules::{DiskRow, MemoryRow};
-use crate::commit::wait_stored;
+use crate::commit::{outcome_unknown, wait_stored};
 use crate::error::ApiError;
 use crate::search::{candidates, scope_query};
 use crate::{conversation, view};
@@ -82,7 +82,7 @@ impl Reader {
 
     async fn sent_message(&self, id: MessageId) -> Result<Message, ApiError> {
         let found = wait_stored(&self.context, move |rows| read::message(rows, id)).await?;
-        found.ok_or_else(|| ApiError::not_found(format!("message {id}")))
+        found.ok_or_else(outcome_unknown)
     }
 
     /// Renders a page of a conversation's messages.

@@ -16,7 +16,7 @@ use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 
 use super::Reader;
-use crate::commit::{unexpected_reply, wait_stored};
+use crate::commit::{outcome_unknown, unexpected_reply, wait_stored};
 use crate::crm::customers::resolve_customer;
 use crate::error::ApiError;
 use crate::security::access_scope::{
@@ -204,9 +204,7 @@ impl Reader {
             let found = read_case(rows, &tenant, id);
             found.filter(|one| one.version >= version && one.notes.len() >= notes)
         });
-        let found = found
-            .await?
-            .ok_or_else(|| ApiError::not_found(format!("case {id}")))?;
+        let found = found.await?.ok_or_else(outcome_unknown)?;
         self.case(found).await
     }
 }

@@ -19,7 +19,7 @@ use strowger_core::state::command::{CrmChange, Reply};
 use strowger_core::state::decode_row;
 use strowger_platform::fault::code;
 use strowger_platform::masking::Mask;
-use strowger_service::commit::wait_stored;
+use strowger_service::commit::{outcome_unknown, wait_stored};
 use strowger_service::crm::customers::{
     CustomerInput, by_name, input_from_line, invalid_body, normalise_profile, page_limit,
     parse_number, propose, read_blocking, tenant_and_site,
@@ -173,13 +173,12 @@ async fn write(
             "check the current state",
         ));
     };
-    let who = id.clone();
     let found = wait_stored(context, move |rows| {
-        let found = read_customer(rows, &tenant, &who);
+        let found = read_customer(rows, &tenant, &id);
         found.filter(|found| found.version >= version)
     });
     let found = found.await?;
-    let found = found.ok_or_else(|| ApiError::not_found(format!("customer {id}")))?;
+    let found = found.ok_or_else(outcome_unknown)?;
     let mask = Principal::current()?.mask;
     Ok(Json(mask.redact_customer(view::crm::customer(&found))))
 }

@@ -23,7 +23,7 @@ use strowger_core::site::Site;
 use strowger_core::state::command::{CrmChange, Reply};
 use strowger_platform::fault::code;
 use strowger_platform::masking::Mask;
-use strowger_service::commit::{unexpected_reply, wait_stored};
+use strowger_service::commit::{outcome_unknown, unexpected_reply, wait_stored};
 use strowger_service::crm::customers::{
     invalid_body, non_blank, page_limit, propose, read_blocking, resolve_client, resolve_customer,
     tenant_and_site,
@@ -165,17 +165,16 @@ async fn write(
     expected: Option<u64>,
 ) -> Result<Json<api::Record>, ApiError> {
     let (tenant, _) = tenant_and_site(context)?;
-    let named = content.kind.clone();
+    let kind = content.kind.clone();
     let reply = propose(context, command, CrmChange::PutRecord { content, expected }).await?;
     let Reply::Record { id, version } = reply else {
         return Err(unexpected_reply(&reply));
     };
-    let (kind, own) = (named.clone(), id.clone());
     let found = wait_stored(context, move |rows| {
-        let found = read_record(rows, &tenant, &kind, &own);
+        let found = read_record(rows, &tenant, &kind, &id);
         found.filter(|found| found.version >= version)
     });
-    let found = found.await?.ok_or_else(|| missing(&named, &id))?;
+    let found = found.await?.ok_or_else(outcome_unknown)?;
     let mask = Principal::current()?.mask;
     Ok(Json(mask.redact_record(view::crm::record(&found))))
 }

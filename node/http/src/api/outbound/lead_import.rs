@@ -12,7 +12,7 @@ use strowger_core::state::command::{
     TaskChange, TaskReply,
 };
 use strowger_platform::fault::code;
-use strowger_service::commit::unexpected_reply;
+use strowger_service::commit::{outcome_unknown, unexpected_reply};
 use strowger_service::crm::customers::invalid_body;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
@@ -78,7 +78,7 @@ pub async fn create(
     let found = reader
         .wait_stored(move |reader| reader.row::<Task>(id))
         .await?;
-    let found = found.ok_or_else(|| ApiError::not_found(format!("task {id}")))?;
+    let found = found.ok_or_else(outcome_unknown)?;
     Ok(Json(reader.task(&found)))
 }
 
