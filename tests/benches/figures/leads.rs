@@ -11,9 +11,9 @@ use strowger_tests::usage::resident_kib;
 
 use crate::compare::asked;
 
-/// The node is idle once it uses less than [`IDLE_CPU_MS`] in this time.
+/// The node is idle once it uses less than [`IDLE_CPU_MS`] in this time, which leaves room for paced background scans.
 const IDLE_WINDOW: Duration = Duration::from_secs(5);
-const IDLE_CPU_MS: f64 = 150.0;
+const IDLE_CPU_MS: f64 = 400.0;
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(1_800);
 
 /// Measures and writes the section.
