@@ -59,7 +59,7 @@ pub use self::campaign_content::{ContentSpec, Creative, VariantSpec};
 pub use self::chat::ChatSpec;
 pub use self::client::{ClientSpec, PriceSpec, PricedUnit, Quotas, SlaSpec};
 pub use self::conference::{RoomSpec, parse_personal_room};
-pub use self::connectors::{ConnectorSpec, EmailSpec};
+pub use self::connectors::{ConnectorSpec, EmailRule, EmailSpec};
 pub use self::crm_connector::{CallLogTarget, CrmSpec};
 pub use self::crm_sync::{SyncSource, SyncSpec};
 pub use self::desktop::{

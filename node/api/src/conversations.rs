@@ -93,6 +93,13 @@ pub struct ConversationMessage {
     pub text: String,
     /// Sanitised HTML.
     pub html: Option<String>,
+    /// The text of an inbound e-mail without its trailing quotation; null if there is nothing to fold.
+    pub new_text: Option<String>,
+    /// What could not be read or was left out.
+    #[serde(default)]
+    pub notices: Vec<String>,
+    /// The attachment id of the e-mail as it was received; null if it was not kept or addresses are masked.
+    pub original: Option<String>,
     /// Channel-specific metadata.
     pub headers: BTreeMap<String, String>,
     /// Its attachments.
@@ -114,6 +121,34 @@ pub struct MessageAttachment {
     pub media_type: String,
     /// Its size.
     pub bytes: u64,
+    /// The pages that `…/preview` serves: 1 for a raster image, those of a fax, otherwise 0.
+    #[serde(default)]
+    pub previews: u32,
+}
+
+/// The progress of importing a mailbox's existing mail.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct MailboxImport {
+    /// The account, such as `email:support`.
+    pub account: String,
+    /// `running`, `paused` or `done`.
+    pub state: String,
+    /// Why it is paused: `open_conversations`, `disk` or `storage_quota`.
+    pub paused_by: Option<String>,
+    /// Older mail is not queued.
+    pub start_at: Option<String>,
+    /// Messages still to examine for the queue.
+    pub backlog: u64,
+    /// Unread messages that were not queued, because they predate `start_at`.
+    pub skipped: u64,
+    /// Messages still to examine for the history.
+    pub remaining: u64,
+    /// Messages stored as history.
+    pub imported: u64,
+    /// Messages left out of the history, because they are beyond the retention period.
+    pub expired: u64,
+    /// Messages that could not be downloaded or parsed.
+    pub failed: u64,
 }
 
 /// A reply, internal note or draft.

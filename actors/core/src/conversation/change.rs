@@ -23,6 +23,15 @@ pub enum InboundRouting {
     Store,
     /// It is unreadable for this reason, and is listed as a problem.
     SetAside(String),
+    /// It becomes a conversation of its own, closed as spam.
+    Spam,
+    /// It predates the account, and is stored in a closed conversation.
+    History {
+        /// Its original date.
+        at: crate::time::TimeMs,
+        /// The account sent it to `from`.
+        is_sent: bool,
+    },
 }
 
 /// A message from an external party.
@@ -47,6 +56,9 @@ pub struct InboundMessage {
     pub thread: Vec<String>,
     /// The queue of a new conversation, instead of the account's.
     pub queue: Option<QueueName>,
+    /// The priority of a new conversation.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub priority: i64,
     /// Whether an agent gets it.
     pub routing: InboundRouting,
 }
@@ -179,6 +191,8 @@ pub enum ConversationChange {
     Sms(super::sms::SmsChange),
     /// Sets an account's cursor.
     Cursor(AccountId, String),
+    /// Sets a mailbox's import state, if its revision is the next one.
+    MailImport(AccountId, Box<super::MailImport>),
     /// Claims the messages that are due.
     Claim {
         /// The account.
@@ -274,6 +288,7 @@ impl ConversationChange {
             | Self::Sms(super::sms::SmsChange::Accepted(_, _, parts)) => {
                 check_keys(parts.len(), parts.iter())
             }
+            Self::MailImport(_, import) => check_keys(0, std::iter::once(&import.folder)),
             Self::ReserveUpload(bytes) => check_sizes(&[(
                 "bytes of attachment",
                 usize::try_from(*bytes).unwrap_or(usize::MAX),

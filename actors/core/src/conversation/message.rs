@@ -93,6 +93,9 @@ impl AttachmentRow {
 }
 
 impl Attachment {
+    /// The file name of an e-mail as it was received.
+    pub const ORIGINAL: &'static str = "original.eml";
+
     /// Its file, given the hash of the content.
     pub fn content_file(&self, hash: BlobId) -> AttachmentFile {
         AttachmentFile {
@@ -125,6 +128,12 @@ pub struct MessageContent {
     pub text: String,
     /// HTML that the channel has sanitised.
     pub html: Option<String>,
+    /// The e-mail as it was received.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub original: Option<Attachment>,
+    /// What the channel could not read or had to leave out.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub notices: Vec<String>,
     /// Completed uploads.
     pub attachments: Vec<Attachment>,
     /// Channel-specific metadata, such as `message-id` and `references`.
@@ -138,6 +147,11 @@ impl MessageContent {
             text: text.into(),
             ..Self::default()
         }
+    }
+
+    /// The attachments and the original.
+    pub fn files(&self) -> impl Iterator<Item = &Attachment> {
+        self.attachments.iter().chain(&self.original)
     }
 
     /// True without text or attachments.
@@ -154,6 +168,7 @@ impl MessageContent {
             .headers
             .iter()
             .map(|(name, value)| name.len() + value.len())
+            .chain(self.notices.iter().map(String::len))
             .sum();
         let files = self
             .attachments

@@ -6,6 +6,7 @@
 mod change;
 pub(crate) mod index;
 pub(crate) mod keys;
+mod mail_import;
 mod medium;
 mod message;
 pub mod read;
@@ -17,6 +18,7 @@ pub use self::change::{
     ConversationAction, ConversationChange, ConversationReply, InboundMessage, InboundRouting,
     OutboundMessage, SendResult, WakeTopic,
 };
+pub use self::mail_import::{MailImport, MailPass};
 pub use self::medium::Medium;
 pub use self::message::{
     Attachment, AttachmentFile, AttachmentRow, Message, MessageContent, MessageId, MessageSender,

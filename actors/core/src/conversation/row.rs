@@ -39,6 +39,8 @@ named_enum! {
         Idle = "idle",
         /// It never needed an agent, like a notification or an opt-out.
         Automatic = "automatic",
+        /// It was imported from a mailbox as history.
+        Imported = "imported",
         /// Its message is unreadable.
         SetAside = "set_aside",
     }
@@ -205,6 +207,9 @@ pub struct AccountRow {
     /// The last attempt met a provider fault.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_probing: bool,
+    /// A mailbox's import state.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub mail_import: Option<super::MailImport>,
     /// Messages in the outbox.
     pub outbox: u64,
     /// When the first of them is due.

@@ -6,6 +6,13 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("AbandonMessage.waiting_since", 3),
     ("AccountRow.is_probing", 3),
     ("AccountRow.is_rewound", 3),
+    ("AccountRow.mail_import", 3),
+    ("EmailSpec.import_history", 3),
+    ("EmailSpec.rules", 3),
+    ("EmailSpec.start_date", 3),
+    ("Inbound.priority", 3),
+    ("MessageContent.notices", 3),
+    ("MessageContent.original", 3),
     ("Attempt.result", 3),
     ("AskSpec.accept", 3),
     ("AttachmentRow.hash", 3),
@@ -211,17 +218,19 @@ variants! {
     crate::cluster::host::DiskStatus as Disk { 1: Fine Low Full; }
     crate::conversation::CloseReason as CloseReason {
         2: Resolved Abandoned Idle Automatic SetAside;
+        3: Imported;
     }
     crate::conversation::ConversationAction as ConversationAction {
         2: Accept Decline Send Draft ToQueue ToAgent Link Close Leave Rate Retry Dismiss Delete;
     }
     crate::conversation::ConversationChange as ConversationChange {
         2: Receive Start Act Sms Cursor Claim Settle Receipt Upload;
+        3: MailImport;
         3: ReserveUpload CompleteUpload AbortUpload;
     }
     crate::conversation::Medium as Medium { 2: Chat Sms Connector Email Fax; }
     crate::conversation::ConversationPhase as ConversationPhase { 2: Deferred Waiting Active Closed; }
-    crate::conversation::InboundRouting as Routing { 2: Queue Offline Store SetAside; }
+    crate::conversation::InboundRouting as Routing { 2: Queue Offline Store SetAside; 3: Spam History; }
     crate::conversation::SendResult as SendResult { 2: Sent Retry Failed Unknown; 3: Released; }
     crate::conversation::MessageSender as Sender { 2: Customer Agent Note Automatic; }
     crate::conversation::MessageStatus as Status {

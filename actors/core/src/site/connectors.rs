@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{AccountId, LookUpName};
+use crate::ids::{AccountId, LookUpName, QueueName};
 
 /// A mailbox.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +23,15 @@ pub struct EmailSpec {
     pub auto_reply: Option<String>,
     /// CA certificates (PEM) of both servers.
     pub authorities: Option<String>,
+    /// The local date, as YYYY-MM-DD, before which mail is not queued.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub start_date: Option<String>,
+    /// Existing mail that is not queued is stored as closed conversations.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub import_history: bool,
+    /// The routing rules, in order.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub rules: Vec<EmailRule>,
     /// The SMTP login, if it differs from `user`.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub smtp_user: Option<String>,
@@ -49,6 +58,25 @@ impl EmailSpec {
     pub fn folder(&self) -> &str {
         self.folder.as_deref().unwrap_or("INBOX")
     }
+}
+
+/// A routing rule for inbound mail. It matches if every list that is not empty has a matching pattern.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EmailRule {
+    /// Recipient addresses, with `*` as a wildcard. All patterns are in lower case.
+    pub to: Vec<String>,
+    /// Sender addresses, likewise.
+    pub from: Vec<String>,
+    /// Substrings of the subject.
+    pub subject: Vec<String>,
+    /// Header names, each with a substring of its value.
+    pub headers: Vec<(String, String)>,
+    /// The queue of a new conversation.
+    pub queue: Option<QueueName>,
+    /// Its priority.
+    pub priority: Option<i64>,
+    /// Whether the mail is spam, whatever its `X-Spam-Flag`.
+    pub spam: Option<bool>,
 }
 
 /// The bridge to a messenger. Its URL is the account's endpoint.

@@ -130,7 +130,7 @@ impl State {
         content: &MessageContent,
     ) -> Result<(), Rejection> {
         let mut unbound = Vec::new();
-        for file in &content.attachments {
+        for file in content.files() {
             let stored = read::attachment(rows, file.id).filter(|stored| {
                 let is_own = stored
                     .conversation
@@ -187,7 +187,7 @@ impl State {
 
     /// Deletes the uploads of a duplicate message.
     pub(crate) fn discard_uploads(&mut self, rows: &mut dyn Rows, content: &MessageContent) {
-        for file in &content.attachments {
+        for file in content.files() {
             if let Some(stored) = read::attachment(rows, file.id)
                 && stored.conversation.is_none()
                 && stored.uploader == self.batch.author

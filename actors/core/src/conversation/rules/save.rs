@@ -163,6 +163,7 @@ impl State {
             cursor: None,
             is_rewound: false,
             is_probing: false,
+            mail_import: None,
             outbox: 0,
             next_due: None,
             problems: 0,

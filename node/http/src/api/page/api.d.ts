@@ -125,6 +125,9 @@ export type ConversationMessage = {
   headers: Record<string, string>;
   html: string | null;
   interaction: string;
+  new_text: string | null;
+  notices: Array<string>;
+  original: string | null;
   sender: string;
   seq: number;
   status: string;
@@ -586,6 +589,7 @@ export type MessageAttachment = {
   id: string;
   media_type: string;
   name: string;
+  previews: number;
 };
 
 export type MissingField = {
