@@ -108,6 +108,36 @@ pub struct ConversationMessage {
     pub status: String,
     /// Why it was set aside, or why the last attempt failed.
     pub error: Option<String>,
+    /// The sender of an e-mail.
+    #[serde(default)]
+    pub from: Option<String>,
+    /// The display name of an inbound e-mail, as claimed.
+    #[serde(default)]
+    pub from_name: Option<String>,
+    /// Its `To` addresses; empty for automatic messages, which go to the customer.
+    #[serde(default)]
+    pub to: Vec<String>,
+    /// Its `Cc` addresses.
+    #[serde(default)]
+    pub cc: Vec<String>,
+    /// It is inbound, from a participant other than the customer.
+    #[serde(default)]
+    pub third_party: bool,
+    /// It belongs to a side thread, such as a forward or its answer: the customer is neither sender nor recipient.
+    #[serde(default)]
+    pub forwarded: bool,
+    /// The message that it forwards.
+    #[serde(default)]
+    pub forward: Option<u32>,
+    /// The message that it quotes.
+    #[serde(default)]
+    pub quoted: Option<u32>,
+    /// The signature that is sent below the text.
+    #[serde(default)]
+    pub signature: Option<String>,
+    /// If only some recipients have it, the others. A retry goes to them alone.
+    #[serde(default)]
+    pub undelivered: Vec<String>,
 }
 
 /// An attachment.
@@ -163,6 +193,24 @@ pub struct NewConversationMessage {
     pub attachments: Vec<String>,
     /// An internal note, which is not sent.
     pub note: bool,
+    /// E-mail: `To`; by default the customer, or the other side of the side thread in `reply_to`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub to: Vec<String>,
+    /// E-mail: `Cc`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub cc: Vec<String>,
+    /// E-mail: adds the thread's other participants to `cc`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub reply_all: bool,
+    /// E-mail: the message to answer; by default, the latest that the first recipient wrote or received.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reply_to: Option<u32>,
+    /// E-mail: the message to forward with its attachments. Requires `to`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub forward: Option<u32>,
+    /// E-mail: quotes the answered message.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub quote: bool,
 }
 
 /// The unsent reply of a conversation.
@@ -172,6 +220,37 @@ pub struct ConversationDraft {
     pub text: String,
     /// Its attachments.
     pub attachments: Vec<MessageAttachment>,
+    /// `To`, as typed.
+    #[serde(default)]
+    pub to: Vec<String>,
+    /// `Cc`, as typed.
+    #[serde(default)]
+    pub cc: Vec<String>,
+    /// The message to answer.
+    #[serde(default)]
+    pub reply_to: Option<u32>,
+    /// The message to forward.
+    #[serde(default)]
+    pub forward: Option<u32>,
+    /// The answered message is quoted.
+    #[serde(default)]
+    pub quote: bool,
+    /// What an e-mail reply starts with; absent on other channels and below feature level 3.
+    #[serde(default)]
+    pub defaults: Option<ReplyDefaults>,
+}
+
+/// The default addressing of an e-mail reply.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ReplyDefaults {
+    /// The account's address.
+    pub from: String,
+    /// The signature, rendered for the requester; may be empty.
+    pub signature: String,
+    /// The recipients of a reply.
+    pub to: Vec<String>,
+    /// The participants that reply-all adds.
+    pub cc: Vec<String>,
 }
 
 /// An outbound e-mail, SMS or messenger message.
@@ -182,7 +261,8 @@ pub struct NewConversation {
     pub id: Option<String>,
     /// The account, such as `sms:main`.
     pub account: String,
-    /// The recipient; by default, the address of the customer or case.
+    /// The recipient; by default, the address of the customer or case. An e-mail takes several, separated by commas;
+    /// the first is the customer.
     pub to: String,
     /// The subject of an e-mail.
     pub subject: String,
@@ -194,6 +274,9 @@ pub struct NewConversation {
     pub customer: Option<String>,
     /// The case to link.
     pub case: Option<String>,
+    /// E-mail: `Cc`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub cc: Vec<String>,
 }
 
 /// An operation on a conversation.

@@ -61,6 +61,9 @@ pub struct InboundMessage {
     pub priority: i64,
     /// Whether an agent gets it.
     pub routing: InboundRouting,
+    /// If it opens a new conversation, the account's auto-reply is queued in the same commit.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub acknowledge: bool,
 }
 
 /// A message that starts a conversation, or joins the party's open SMS or messenger conversation.

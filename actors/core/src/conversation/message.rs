@@ -6,6 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
+use super::{FailedRecipient, MailEnvelope};
 use crate::ids::{AttachmentId, BlobId, InteractionId};
 use crate::limits;
 use crate::time::TimeMs;
@@ -138,6 +139,9 @@ pub struct MessageContent {
     pub attachments: Vec<Attachment>,
     /// Channel-specific metadata, such as `message-id` and `references`.
     pub headers: BTreeMap<String, String>,
+    /// The sender and recipients of an e-mail.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub envelope: Box<MailEnvelope>,
 }
 
 impl MessageContent {
@@ -154,9 +158,14 @@ impl MessageContent {
         self.attachments.iter().chain(&self.original)
     }
 
-    /// True without text or attachments.
+    /// True without text, attachments or a forwarded message.
     pub fn is_empty(&self) -> bool {
-        self.text.trim().is_empty() && self.attachments.is_empty()
+        self.text.trim().is_empty() && self.attachments.is_empty() && !self.envelope.is_forward
+    }
+
+    /// True for a draft that has no recipients either.
+    pub fn is_blank(&self) -> bool {
+        self.is_empty() && self.envelope.recipients().next().is_none()
     }
 
     /// Checks the size limits.
@@ -182,6 +191,20 @@ impl MessageContent {
                 limits::BODY_BYTES,
             ),
             ("bytes of headers", headers, limits::HEADERS_BYTES),
+            (
+                "recipients",
+                self.envelope.recipients().count(),
+                limits::MAIL_RECIPIENTS,
+            ),
+            (
+                "bytes of address",
+                self.envelope
+                    .recipients()
+                    .map(String::len)
+                    .max()
+                    .unwrap_or(0),
+                limits::LABEL_BYTES,
+            ),
             ("attachments", self.attachments.len(), limits::ATTACHMENTS),
             (
                 "bytes of attachments",
@@ -285,6 +308,9 @@ pub struct Message {
     /// The ids of the leading parts of an unfinished SMS that the SMSC has accepted. The next attempt skips them.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub accepted: Vec<String>,
+    /// If only some recipients of an e-mail have it, the others. The next attempt goes to them alone.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub undelivered: Vec<FailedRecipient>,
 }
 
 impl Message {

@@ -4,12 +4,14 @@
 //! history rows. From level 3, the content of an attachment is a file outside the log.
 
 mod change;
+mod envelope;
 pub(crate) mod index;
 pub(crate) mod keys;
 mod mail_import;
 mod medium;
 mod message;
 pub mod read;
+pub mod reply_text;
 mod row;
 pub(crate) mod rules;
 pub mod sms;
@@ -18,6 +20,7 @@ pub use self::change::{
     ConversationAction, ConversationChange, ConversationReply, InboundMessage, InboundRouting,
     OutboundMessage, SendResult, WakeTopic,
 };
+pub use self::envelope::{FailedRecipient, MailEnvelope, is_same_address};
 pub use self::mail_import::{MailImport, MailPass};
 pub use self::medium::Medium;
 pub use self::message::{

@@ -126,6 +126,9 @@ pub struct ConversationRow {
     pub note: String,
     /// The survey question was sent and is unanswered.
     pub survey_pending: bool,
+    /// The survey question was sent, so it is not sent again.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub survey_sent: bool,
     /// The survey score, 1 to 5.
     pub score: Option<u8>,
     /// Its next deadline.

@@ -8,6 +8,16 @@ pub const HEADERS_BYTES: usize = 32 << 10;
 pub const LABEL_BYTES: usize = 1 << 10;
 /// Threading keys or provider ids of a message; each is an index row.
 pub const THREAD_KEYS: usize = 255;
+/// `To` and `Cc` of an e-mail together. Further recipients of an inbound one do not become participants.
+pub const MAIL_RECIPIENTS: usize = 50;
+/// The latest messages that are searched for a conversation's participants.
+pub const PARTICIPANT_MESSAGES: usize = 200;
+/// The conversations that an inbound e-mail may name and is checked against.
+pub const THREAD_CANDIDATES: usize = 8;
+/// Our unanswered texts that are copied into the conversation of a late SMS reply.
+pub const SMS_CONTEXT_MESSAGES: usize = 3;
+/// Older texts are not copied, since the number may have been reassigned.
+pub const SMS_CONTEXT_MS: u64 = 30 * super::DAY_MS;
 /// Attachments of a message.
 pub const ATTACHMENTS: usize = 50;
 /// The attachments of a message together. An upload or download holds one in memory.

@@ -284,6 +284,7 @@ impl State {
             outcome: None,
             note: String::new(),
             survey_pending: false,
+            survey_sent: false,
             score: None,
             due: None,
             revision: 0,

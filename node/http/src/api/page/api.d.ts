@@ -132,6 +132,16 @@ export type ConversationMessage = {
   seq: number;
   status: string;
   text: string;
+  cc: Array<string>;
+  forward: number | null;
+  forwarded: boolean;
+  from: string | null;
+  from_name: string | null;
+  quoted: number | null;
+  signature: string | null;
+  third_party: boolean;
+  to: Array<string>;
+  undelivered: Array<string>;
 };
 
 export type Customer = {

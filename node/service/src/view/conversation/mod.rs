@@ -63,6 +63,12 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
 
 /// One message.
 pub fn message(row: &Message) -> api::ConversationMessage {
+    let envelope = &row.content.envelope;
+    let filled = |text: &str| (!text.is_empty()).then(|| text.to_owned());
+    let parent = envelope
+        .parent
+        .filter(|id| id.conversation == row.id.conversation)
+        .map(|id| id.seq);
     api::ConversationMessage {
         interaction: row.id.conversation.to_string(),
         seq: row.id.seq,
@@ -75,6 +81,20 @@ pub fn message(row: &Message) -> api::ConversationMessage {
         attachments: row.content.attachments.iter().map(attachment).collect(),
         status: row.status.as_str().to_owned(),
         error: row.error.clone(),
+        from: filled(&envelope.from),
+        from_name: filled(&envelope.from_name),
+        to: envelope.to.clone(),
+        cc: envelope.cc.clone(),
+        third_party: envelope.is_third_party,
+        forwarded: envelope.is_side,
+        forward: parent.filter(|_| envelope.is_forward),
+        quoted: parent.filter(|_| envelope.is_quoting),
+        signature: filled(&envelope.signature),
+        undelivered: row
+            .undelivered
+            .iter()
+            .map(|one| one.address.clone())
+            .collect(),
     }
 }
 

@@ -1,0 +1,57 @@
+//! The sender and recipients of an e-mail, from feature level 3.
+
+use serde::{Deserialize, Serialize};
+
+use super::MessageId;
+
+/// The addressing of an e-mail or draft. It is empty on other channels, and for automatic messages.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MailEnvelope {
+    /// The sender's address.
+    pub from: String,
+    /// The display name of an inbound message, as claimed.
+    pub from_name: String,
+    /// `To`. A reply without it goes to the customer.
+    pub to: Vec<String>,
+    /// `Cc`.
+    pub cc: Vec<String>,
+    /// It is inbound, from a participant other than the customer.
+    pub is_third_party: bool,
+    /// It belongs to a side thread: the customer is neither its sender nor a recipient.
+    pub is_side: bool,
+    /// The message that it answers or forwards.
+    pub parent: Option<MessageId>,
+    /// The parent is forwarded, with its attachments.
+    pub is_forward: bool,
+    /// The parent is quoted below the text.
+    pub is_quoting: bool,
+    /// The account's signature, rendered for the author.
+    pub signature: String,
+}
+
+impl MailEnvelope {
+    /// `To` and `Cc`.
+    pub fn recipients(&self) -> impl Iterator<Item = &String> {
+        self.to.iter().chain(&self.cc)
+    }
+
+    /// True if the address is in `To` or `Cc`.
+    pub fn is_addressed_to(&self, address: &str) -> bool {
+        self.recipients().any(|one| is_same_address(one, address))
+    }
+}
+
+/// A recipient who was rejected, or whose copy bounced.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailedRecipient {
+    /// The address.
+    pub address: String,
+    /// The server's response.
+    pub error: String,
+}
+
+/// Compares e-mail addresses, ignoring case.
+pub fn is_same_address(one: &str, other: &str) -> bool {
+    let lower = one.chars().flat_map(char::to_lowercase);
+    lower.eq(other.chars().flat_map(char::to_lowercase))
+}
