@@ -40,6 +40,7 @@ use strowger_platform::secrets::Vault;
 use strowger_platform::{bootstrap, descriptors, limits, logging, systemd};
 use strowger_reporting::reports;
 use strowger_service::cluster::liveness;
+use strowger_service::conversation::{presence, presence_monitor};
 use strowger_service::desktop::softphone::WebPorts;
 use strowger_service::pbx::provisioning;
 use strowger_service::{NodeContext, NodeFacade};
@@ -421,8 +422,6 @@ impl Node {
         if let Some(host) = telephony.shared().actors() {
             peers.set_actors(Arc::clone(host));
         }
-        let taker = telephony.clone();
-        peers.set_message_handler(Arc::new(move |body| taker.handle_peer_message(body)));
         let gauges = Arc::new(Calls(telephony.clone()));
         let context = NodeContext::new(
             cluster.clone(),
@@ -433,6 +432,10 @@ impl Node {
             conditions,
             certificates,
         );
+        let (taker, service) = (telephony.clone(), Arc::clone(&context));
+        peers.set_message_handler(Arc::new(move |body| {
+            taker.handle_peer_message(body) || presence::receive(&service, body)
+        }));
         peers.set_analytics(Arc::clone(&context.analytics));
         if let Some(oidc) = config.oidc.clone() {
             context
@@ -453,6 +456,8 @@ impl Node {
         context.spawn("conversation-push", move |context| {
             context.conversations.clone().dispatch(hub.conversations())
         });
+        context.spawn("chat-presence", presence::run);
+        context.spawn("chat-presence-monitor", presence_monitor::run);
         strowger_supervisor::spawn("crm-lookup", &cards, move |cards| {
             connector::screen_pop::run(cards, cards_wanted.clone())
         });

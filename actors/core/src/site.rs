@@ -497,6 +497,9 @@ pub struct AgentSpec {
     /// Concurrent conversations by channel, where not the default.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub capacity: BTreeMap<Medium, u16>,
+    /// Chats are offered even if no client follows the inbox.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub assume_inbox: bool,
     /// Whether the agent's calls are recorded.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,

@@ -48,6 +48,8 @@ pub struct Conversation {
     pub campaign: Option<String>,
     /// The customer has ended it.
     pub customer_left: bool,
+    /// The visitor of an open web chat.
+    pub presence: Option<ChatPresence>,
     /// When it began.
     pub started_at: String,
     /// When it was last written in or accepted.
@@ -74,6 +76,25 @@ pub struct Conversation {
     pub score: Option<u8>,
     /// Rises with every change, including those of its messages.
     pub revision: u64,
+}
+
+/// The presence of a chat visitor. `page` and `typing` are not stored, and do not raise the conversation's `revision`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ChatPresence {
+    /// Since when the visitor has been disconnected.
+    pub gone_at: Option<String>,
+    /// The last page that the visitor's browser reported, without query or fragment.
+    pub page: Option<String>,
+    /// The visitor is typing.
+    pub typing: bool,
+}
+
+/// An agent's typing indicator.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ChatTyping {
+    /// True shows it for 6 s, or until the next reply.
+    pub typing: bool,
 }
 
 /// A message of a conversation.

@@ -79,6 +79,6 @@ pub struct EligibleAgent {
 pub struct ExcludedAgent {
     /// The agent.
     pub agent: String,
-    /// `skills`, `missed_this_caller`, `caller_waits_for_another`, `at_capacity`, `away` or the agent's state.
+    /// `skills`, `missed_this_caller`, `caller_waits_for_another`, `at_capacity`, `away`, `no_inbox` or the agent's state.
     pub reason: String,
 }

@@ -89,8 +89,9 @@ pub use self::cases::{
 pub use self::clock::{ClusterClock, DateConfirmation};
 pub use self::columns::{customer_column, split_values};
 pub use self::conversations::{
-    AgentInbox, Conversation, ConversationCommand, ConversationDraft, ConversationMessage,
-    MessageAttachment, MessageProblem, NewConversation, NewConversationMessage,
+    AgentInbox, ChatPresence, ChatTyping, Conversation, ConversationCommand, ConversationDraft,
+    ConversationMessage, MessageAttachment, MessageProblem, NewConversation,
+    NewConversationMessage,
 };
 pub use self::counted::CountedEvent;
 pub use self::customers::{

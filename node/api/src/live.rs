@@ -68,6 +68,12 @@ pub struct Agent {
     /// The party at the other end of that call.
     #[serde(default)]
     pub with: Option<AgentParty>,
+    /// Offered and active web chats. They make the state `talking` without a `call`, unless calls may interrupt them.
+    #[serde(default)]
+    pub chats: u64,
+    /// Whether the inbox is connected, as chat offers require; `null` on a site without web chat.
+    #[serde(default)]
+    pub inbox_connected: Option<bool>,
     /// Queues the agent serves, including loans.
     pub queues: Vec<String>,
     /// Queues the agent is lent to, with the time each loan ends.

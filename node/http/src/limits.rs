@@ -85,6 +85,21 @@ pub const CHAT_FRAME_BYTES: usize = 64 << 10;
 /// Concurrent downloads of a node's chat visitors. Each holds an attachment in memory.
 pub const CHAT_DOWNLOADS: usize = 8;
 
+/// A chat visitor's picture: enough for a phone's photo.
+pub const CHAT_PICTURE_BYTES: usize = 10 << 20;
+
+/// Uploads per client address and node, which bounds the disk space that one address can take.
+pub const CHAT_PICTURES_PER_HOUR: u32 = 30;
+
+/// The time for an upload: the largest picture at 1 Mbit/s.
+pub const CHAT_UPLOAD_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// The URL of a visitor's page, which every node holds in memory. The rest is cut off.
+pub const CHAT_PAGE_URL_BYTES: usize = 500;
+
+/// A WebSocket client that has stopped answering pings for this long counts as gone.
+pub const PONG_TIMEOUT: Duration = Duration::from_secs(20);
+
 /// Messages that are read at once for a resuming visitor.
 pub const CHAT_PAGE: usize = 50;
 

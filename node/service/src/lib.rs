@@ -237,6 +237,8 @@ pub struct NodeContext {
     pub allowance: crate::security::rate_limit::TokenRateLimiter,
     /// The limits of web chat visitors.
     pub chat: crate::conversation::chat_limits::ChatLimits,
+    /// Who is connected or typing in web chat.
+    pub presence: crate::conversation::presence::Presence,
     /// Login rate limits and the identity provider.
     pub logins: crate::security::login::Logins,
     /// Recordings that somebody has begun to hear lately.
@@ -368,6 +370,7 @@ impl NodeContext {
             forbidden: crate::security::principal::ForbiddenCounts::default(),
             allowance: crate::security::rate_limit::TokenRateLimiter::default(),
             chat: crate::conversation::chat_limits::ChatLimits::default(),
+            presence: crate::conversation::presence::Presence::default(),
             logins: crate::security::login::Logins::default(),
             heard: crate::recording::playback_audit::PlaybackAudit::default(),
             notes: crate::desktop::notes::DraftDebouncer::default(),

@@ -418,6 +418,13 @@ pub(super) const AGENT: &[AgentKey] = &[
     )
     .since(1),
     super::account::CAPACITY,
+    AgentKey::flag(
+        "assume_inbox",
+        "true",
+        "offers chats even without a connected inbox, for an integration that acts for the agent",
+        |agent| &mut agent.assume_inbox,
+    )
+    .since(3),
     recording::AGENT,
 ];
 

@@ -82,6 +82,14 @@ pub(super) const CHAT: &[AccountKey] = &[
         |spec| &mut spec.chat.messages_per_minute,
     )
     .since(2),
+    AccountKey::number(
+        "pictures_per_chat",
+        "10",
+        0..=20,
+        "pictures that a visitor may send in one chat; 0 disables uploads",
+        |spec| &mut spec.chat.pictures_per_chat,
+    )
+    .since(3),
     AccountKey::texts(
         "callback_numbers",
         "[\"+4915\", \"+4930\"]",

@@ -42,6 +42,7 @@ pub fn agent_spec(extension: Option<&str>, queues: &[&str], signed_in: bool) -> 
         qualify_s: 0,
         auto_answer: false,
         capacity: Default::default(),
+        assume_inbox: false,
         record: None,
         outside: Default::default(),
     }

@@ -183,6 +183,7 @@ fn centre(plan: &Plan, version: u64) -> Site {
             qualify_s: 20,
             auto_answer: false,
             capacity: Default::default(),
+            assume_inbox: false,
             record: None,
             outside: Default::default(),
         };

@@ -27,6 +27,8 @@ pub enum Exclusion {
     Capacity,
     /// Has let too many conversations time out.
     Away,
+    /// Has no connected inbox, which chat requires.
+    NoInbox,
 }
 
 impl Exclusion {
@@ -38,6 +40,7 @@ impl Exclusion {
             Self::State(state) => state.as_str(),
             Self::Capacity => "at_capacity",
             Self::Away => "away",
+            Self::NoInbox => "no_inbox",
             Self::Meant => "caller_waits_for_another",
         }
     }

@@ -174,6 +174,16 @@ pub enum ConversationAction {
     Delete,
 }
 
+/// A side of web chat whose connection affects routing.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename = "ChatParticipant")]
+pub enum Participant {
+    /// An agent's inbox.
+    Agent(AgentId),
+    /// The visitor of a chat.
+    Visitor(InteractionId),
+}
+
 /// A change of conversations.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ConversationChange {
@@ -243,6 +253,8 @@ pub enum ConversationChange {
     },
     /// Deletes a reservation. A completed upload stays.
     AbortUpload(AttachmentId),
+    /// Records who has connected (true) or disconnected. Unknown participants are ignored.
+    Presence(Vec<(Participant, bool)>),
 }
 
 impl ConversationChange {
@@ -292,6 +304,11 @@ impl ConversationChange {
                 check_keys(parts.len(), parts.iter())
             }
             Self::MailImport(_, import) => check_keys(0, std::iter::once(&import.folder)),
+            Self::Presence(changes) => check_sizes(&[(
+                "presence changes",
+                changes.len(),
+                limits::CONVERSATION_BATCH,
+            )]),
             Self::ReserveUpload(bytes) => check_sizes(&[(
                 "bytes of attachment",
                 usize::try_from(*bytes).unwrap_or(usize::MAX),

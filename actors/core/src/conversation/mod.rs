@@ -18,7 +18,7 @@ pub mod sms;
 
 pub use self::change::{
     ConversationAction, ConversationChange, ConversationReply, InboundMessage, InboundRouting,
-    OutboundMessage, SendResult, WakeTopic,
+    OutboundMessage, Participant, SendResult, WakeTopic,
 };
 pub use self::envelope::{FailedRecipient, MailEnvelope, is_same_address};
 pub use self::mail_import::{MailImport, MailPass};

@@ -104,6 +104,9 @@ pub struct ConversationRow {
     pub offline: bool,
     /// The customer has ended it; the agent is wrapping up.
     pub customer_left: bool,
+    /// Since when the chat visitor has been disconnected.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub gone_at: Option<TimeMs>,
     /// When it began.
     pub started_at: TimeMs,
     /// When it was last written in or accepted.
@@ -157,6 +160,11 @@ impl ConversationRow {
             return None;
         };
         Some((at, reason))
+    }
+
+    /// True if it keeps its agent from calls now.
+    pub fn is_blocking(&self) -> bool {
+        self.blocks_calls && self.gone_at.is_none()
     }
 
     /// True while an agent handles it.
@@ -242,6 +250,9 @@ pub struct Inbox {
     pub missed: u32,
     /// Too many timeouts: no more offers until the agent presses Ready. Calls are not affected.
     pub away: bool,
+    /// A desktop or API client follows it, which chat offers require.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_connected: bool,
     /// When the last one was offered.
     pub offered_at: TimeMs,
     /// The number of that offer.

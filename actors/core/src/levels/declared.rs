@@ -60,6 +60,10 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("ContactWish.token", 3),
     ("ImportRow.run", 3),
     ("AgentSpec.outside", 3),
+    ("AgentSpec.assume_inbox", 3),
+    ("ChatSpec.pictures_per_chat", 3),
+    ("ConversationRow.gone_at", 3),
+    ("Inbox.is_connected", 3),
     ("Codes.follow_me", 3),
     ("ForwardingRow.follow_me", 3),
     ("LegRow.external", 3),
@@ -178,6 +182,7 @@ variants! {
     crate::acd::explanation::Exclusion as Exclusion {
         1: Skills Missed State Meant;
         2: Capacity Away;
+        3: NoInbox;
     }
     crate::acd::monitoring::MonitorMode as Listens { 1: Hears Whispers Joins TakesOver; }
     crate::acd::skill::SkillRule as SkillRule { 1: Anyone AtLeast All Either; }
@@ -233,8 +238,10 @@ variants! {
     crate::conversation::ConversationChange as ConversationChange {
         2: Receive Start Act Sms Cursor Claim Settle Receipt Upload;
         3: MailImport;
+        3: Presence;
         3: ReserveUpload CompleteUpload AbortUpload;
     }
+    crate::conversation::Participant as ChatParticipant { 3: Agent Visitor; }
     crate::conversation::Medium as Medium { 2: Chat Sms Connector Email Fax; }
     crate::conversation::ConversationPhase as ConversationPhase { 2: Deferred Waiting Active Closed; }
     crate::conversation::InboundRouting as Routing { 2: Queue Offline Store SetAside; 3: Spam History; }

@@ -135,7 +135,7 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
     ("interaction.rejected", "the account could not queue an automatic message", "why"),
     ("interaction.surveyed", "the customer rated the conversation", "channel account queue agent client #score"),
     ("interaction.transferred", "the conversation was transferred", "channel account queue agent client to"),
-    ("interaction.updated", "a customer or case was linked, or the customer left", "channel account queue agent client"),
+    ("interaction.updated", "a customer or case was linked, or the customer left or returned", "channel account queue agent client"),
     ("limit.reached", "a usage limit was reached", "limit call to outcome"),
     ("login.failed", "SIP authentication failed", "source account #count"),
     ("mailbox.message", "a voicemail was left", "message from #lasts_ms"),

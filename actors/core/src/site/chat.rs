@@ -31,6 +31,21 @@ pub struct ChatSpec {
     /// Callbacks in any 24 hours, cluster-wide.
     #[default(50)]
     pub callbacks_per_day: usize,
+    /// Pictures that a visitor may send in one chat; 0 disables uploads.
+    #[default(default_pictures())]
+    #[serde(
+        default = "default_pictures",
+        skip_serializing_if = "is_default_pictures"
+    )]
+    pub pictures_per_chat: usize,
+}
+
+fn default_pictures() -> usize {
+    10
+}
+
+fn is_default_pictures(count: &usize) -> bool {
+    *count == default_pictures()
 }
 
 impl ChatSpec {

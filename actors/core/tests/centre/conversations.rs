@@ -3,6 +3,7 @@
 mod fax;
 mod messages;
 mod ownership;
+mod presence;
 mod routing;
 mod uploads;
 
@@ -40,6 +41,7 @@ fn configure(world: &mut World, site: Site) {
         world.apply_site(site, base),
         Reply::Site { version: base + 1 }
     );
+    presence::connect_inboxes(world);
 }
 
 fn staffed(agents: &[&str]) -> World {
@@ -145,6 +147,7 @@ fn tally(world: &World, medium: Medium, queue: &str) -> StatsCounters {
 fn random_step(world: &mut World, ids: &mut Vec<InteractionId>, kind: u8, n: usize) {
     let agent = ["amy", "bob", "dan"][n % 3];
     match kind {
+        3 if n.is_multiple_of(2) => presence::toggle_any(world, n / 2),
         0..=3 => ids.push(write(
             world,
             [CHAT, EMAIL, SMS][n % 3],

@@ -40,6 +40,9 @@ operations! {
     /// Accepts, declines, transfers, links or closes a conversation, or retries or dismisses one of its messages.
     interaction_command(id): POST "/v1/interactions/{id}/commands" body(ConversationCommand) -> Conversation,
         "interaction command" [Queues, No, Own], Message + Essential, errors [400, 404, 409];
+    /// Shows or hides the typing indicator in the visitor's chat widget. Other channels ignore it.
+    interaction_typing(id): PUT "/v1/interactions/{id}/typing" body(ChatTyping) -> ChatTyping,
+        "interaction typing" [Queues, No, Own], Message + Essential, errors [404];
     /// Deletes a conversation with its messages, attachments and timeline entry. Unsent messages are cancelled.
     interaction_delete(id): DELETE "/v1/interactions/{id}" -> Conversation,
         "interaction delete" [No, No, No], Standard, errors [404];

@@ -55,6 +55,7 @@ pub(super) static FILES: &[StaticAsset] = files![
     "desk/leads.js"
     "desk/notifications.js"
     "desk/phone-panel.js"
+    "desk/presence.js"
     "desk/screen-pop.js"
     "desk/script.js"
     "desk/search.js"

@@ -4,6 +4,8 @@
 
 pub mod attachment_sync;
 pub mod chat_limits;
+pub mod presence;
+pub mod presence_monitor;
 mod push;
 
 use std::time::Duration;

@@ -32,6 +32,13 @@ impl Subscriptions {
         }
     }
 
+    /// Wakes a topic's subscribers for a change that is not in the log.
+    pub(super) fn notify(&self, topic: &WakeTopic) {
+        if let Some(sender) = self.0.lock().get(topic) {
+            sender.send_replace(());
+        }
+    }
+
     /// Forwards wake-ups for ever.
     pub async fn dispatch(self, mut reader: WakeReader) {
         loop {

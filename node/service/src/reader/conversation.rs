@@ -32,6 +32,7 @@ impl Reader {
     pub fn conversation(&self, row: &ConversationRow) -> api::Conversation {
         let now = self.now();
         let mut one = view::conversation::conversation(&self.state(), row, now);
+        one.presence = self.chat_presence(row);
         for (text, is_hidden) in [
             (&mut one.name, !self.sees_names()),
             (&mut one.subject, self.mask.hides_content()),
@@ -71,6 +72,7 @@ impl Reader {
         action: ConversationAction,
     ) -> Result<Message, ApiError> {
         let reply = conversation::act(&self.context, row.id, self.agent(), action).await?;
+        self.set_typing(row, false);
         self.sent_message(reply.message).await
     }
 
@@ -237,7 +239,10 @@ impl Reader {
                 .queues(Some(spec))
                 .any(|queue| *queue == account.queue)
         });
-        let revisions: Vec<(u64, u64)> = rows.iter().map(|row| (row.id.0, row.revision)).collect();
+        let revisions: Vec<_> = rows
+            .iter()
+            .map(|row| (row.id.0, row.revision, self.chat_presence(row)))
+            .collect();
         let version = blake3::hash(&strowger_core::encoding::encode(&(
             revisions,
             agent.inbox.away,

@@ -5,6 +5,7 @@
 
 mod acd;
 mod call;
+mod chat;
 mod conversation;
 mod crm;
 mod customer_search;

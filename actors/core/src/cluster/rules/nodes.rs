@@ -147,6 +147,9 @@ impl State {
             let why = format!("a node does not read feature level {level}");
             return Reply::Refused(Rejection::Conflict(why));
         }
+        if level >= 3 && !self.has_level(3) {
+            self.presume_inboxes_connected();
+        }
         self.meta.feature_level = level;
         self.event("cluster.raised", "", [("level", u64::from(level).into())]);
         self.batch.wakes.push(Wake::Cluster);

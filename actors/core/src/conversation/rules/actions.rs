@@ -90,6 +90,7 @@ impl State {
                 hash,
             } => reply.attachment = self.complete_upload(rows, (file, conversation), hash)?,
             Change::AbortUpload(id) => self.abort_upload(rows, id),
+            Change::Presence(changes) => self.record_presence(rows, &tenant, changes),
         }
         Ok(reply)
     }
@@ -270,13 +271,14 @@ impl State {
     ) -> Result<(), Rejection> {
         let key = (row.tenant.clone(), id.clone());
         self.check_signed_in(&key)?;
+        self.check_inbox_connected(&key, row)?;
         let capacity = self
             .site(&row.tenant)
             .and_then(|site| site.agents.get(&id))
             .map_or(0, |spec| spec.capacity_for(row.medium()));
         let is_available = self.agents.get(&key).is_some_and(|agent| {
             agent.inbox.load(row.medium()) < capacity
-                && (!row.blocks_calls || self.takes_conversations(agent))
+                && (!row.is_blocking() || self.takes_conversations(agent))
         });
         if !is_available && row.assignee() != Some(&id) {
             return Err(Rejection::Conflict(format!(

@@ -273,6 +273,7 @@ impl State {
             blocks_calls,
             offline: false,
             customer_left: false,
+            gone_at: None,
             started_at: self.meta.now,
             updated_at: self.meta.now,
             unanswered_since: None,

@@ -147,7 +147,11 @@ impl State {
             self.site(&key.0)?.agents.get(&key.1)?,
         );
         let (inbox, capacity) = (&agent.inbox, spec.capacity_for(medium));
-        let working = agent.signed_in && agent.paused.is_none() && !inbox.away && capacity > 0;
+        let working = agent.signed_in
+            && agent.paused.is_none()
+            && !inbox.away
+            && capacity > 0
+            && self.has_inbox_for(agent, medium);
         let is_ready = working && inbox.load(medium) < capacity && self.takes_conversations(agent);
         let factors = AgentRankFactors {
             idle_since: inbox.offered_at,

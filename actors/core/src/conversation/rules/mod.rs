@@ -9,6 +9,7 @@ mod lanes;
 mod lifecycle;
 mod outbox;
 mod outbox_order;
+mod presence;
 mod retention;
 mod routing;
 mod save;

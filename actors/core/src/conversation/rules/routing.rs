@@ -97,7 +97,9 @@ impl State {
         let offer = visit.offers.first().cloned().filter(|offer| {
             self.agents
                 .get(&(row.tenant.clone(), offer.agent.clone()))
-                .is_some_and(|agent| self.takes_conversations(agent))
+                .is_some_and(|agent| {
+                    self.takes_conversations(agent) && self.has_inbox_for(agent, row.medium())
+                })
         });
         if let ConversationPhase::Waiting(visit) = &mut row.phase {
             visit.step = step;
@@ -219,7 +221,7 @@ impl State {
             let mut waits_for_call = false;
             // Overlapping chats would otherwise keep an agent from a waiting call for ever.
             let mut is_free = |agent: &&AgentId| {
-                let yields = row.blocks_calls
+                let yields = row.is_blocking()
                     && self
                         .dispatch
                         .top_precedence_for(&(row.tenant.clone(), (*agent).clone()), now)
@@ -339,6 +341,9 @@ impl State {
             {
                 Some(_) if why.meant => Exclusion::Meant,
                 Some(_) => continue,
+                None if agent.signed_in && !self.has_inbox_for(agent, row.medium()) => {
+                    Exclusion::NoInbox
+                }
                 None if self.takes_conversations(agent) => Exclusion::Capacity,
                 None if agent.signed_in && agent.inbox.away => Exclusion::Away,
                 None => Exclusion::State(self.agent_state(agent)),

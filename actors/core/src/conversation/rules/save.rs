@@ -102,7 +102,7 @@ impl State {
         let key = (row.tenant.clone(), agent.clone());
         let slot = holds.then_some(InboxSlot {
             medium: row.medium(),
-            blocks_calls: row.blocks_calls,
+            blocks_calls: row.is_blocking(),
         });
         if self
             .agents

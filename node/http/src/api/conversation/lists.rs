@@ -116,6 +116,13 @@ pub async fn list(
     filter.customer = filter
         .customer
         .map(|id| reader.follow_merges(&id).to_string());
+    let shows_offers = matches!(
+        filter.state.as_deref(),
+        None | Some("open" | "offered" | "active")
+    );
+    reader
+        .report_list_poll(filter.agent.as_deref().filter(|_| shows_offers))
+        .await;
     let with_closed = matches!(filter.state.as_deref(), Some("closed" | "all"));
     let found = reader.blocking(move |reader| {
         let closed = with_closed.then(|| index_query(reader, &filter));
@@ -129,7 +136,7 @@ pub async fn inbox(
     Path(id): Path<String>,
     Query(poll): Query<InboxQuery>,
 ) -> Result<Json<api::AgentInbox>, ApiError> {
-    reader.inbox(id.into(), poll.after).await.map(Json)
+    reader.follow_inbox(id.into(), poll.after).await.map(Json)
 }
 
 pub async fn problems(

@@ -31,6 +31,7 @@ routes! {
     interaction_draft => messages::draft,
     interaction_save_draft => messages::save_draft,
     interaction_command => command,
+    interaction_typing => typing,
     interaction_delete => remove,
     interaction_problems => lists::problems,
     interaction_inbox => lists::inbox,
@@ -42,6 +43,15 @@ pub async fn show(
 ) -> Result<Json<api::Conversation>, ApiError> {
     let row = reader.find::<ConversationRow>(&id)?;
     Ok(Json(reader.conversation(&row)))
+}
+
+pub async fn typing(
+    reader: Reader,
+    Path(id): Path<String>,
+    Body(indicator): Body<api::ChatTyping>,
+) -> Result<Json<api::ChatTyping>, ApiError> {
+    reader.set_typing(&reader.find::<ConversationRow>(&id)?, indicator.typing);
+    Ok(Json(indicator))
 }
 
 pub async fn remove(

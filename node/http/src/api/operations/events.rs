@@ -24,6 +24,7 @@ use strowger_core::state::engine::machine::encode_command;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::masking::Mask;
 use strowger_service::call::cdr_search;
+use strowger_service::conversation::presence_monitor::{STREAM_TTL, report_inbox};
 use strowger_service::error::ApiError;
 use strowger_service::reader::Bypass;
 use strowger_service::security::access_scope::{AccessScope, EventScopeFilter, event_id};
@@ -209,12 +210,13 @@ async fn stream(
     let (author, mut mask) = (bearer.author, bearer.mask);
     let mut watch = EventScopeFilter::new(bearer.scope, bearer.name, no_customers);
     watch.exclude_namesakes(&context.state.read(), author);
-    context.report_desktop_open(watch.scope());
     let mut applied = context.cluster.applied();
     let mut after = match begin(context, start).await {
         Ok(after) => after,
         Err(end) => return end,
     };
+    report_connected(context, watch.scope()).await;
+    let mut last_pong: Option<Instant> = None;
     let mut ping =
         tokio::time::interval_at(Instant::now() + limits::EVENT_PING, limits::EVENT_PING);
     loop {
@@ -241,17 +243,28 @@ async fn stream(
             () = context.stop.cancelled() => return End::Close(CLOSE_ENDING, "node shutting down"),
             () = tokio::time::sleep(left) => {}
             _ = ping.tick() => {
-                context.report_desktop_open(watch.scope());
+                // A sleeping laptop leaves its connection open. Some clients never answer pings.
+                if last_pong.is_none_or(|at| at.elapsed() < limits::PONG_TIMEOUT) {
+                    report_connected(context, watch.scope()).await;
+                }
                 if let Err(end) = put(socket, Message::Ping(Vec::new().into())).await {
                     return end;
                 }
             }
             message = socket.recv() => match message {
                 Some(Ok(Message::Close(_)) | Err(_)) | None => return End::Left,
-                // Readers send nothing of interest; the library handles pongs.
+                Some(Ok(Message::Pong(_))) => last_pong = Some(Instant::now()),
                 Some(Ok(_)) => {}
             },
         }
+    }
+}
+
+/// A stream with an agent's token counts as their desktop and inbox.
+async fn report_connected(context: &NodeContext, scope: &AccessScope) {
+    context.report_desktop_open(scope);
+    if let AccessScope::Agent(agent, _) = scope {
+        report_inbox(context, agent, STREAM_TTL).await;
     }
 }
 

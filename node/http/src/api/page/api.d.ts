@@ -81,6 +81,12 @@ export type ConfirmedField = {
   by: string;
 };
 
+export type ChatPresence = {
+  gone_at: string | null;
+  page: string | null;
+  typing: boolean;
+};
+
 export type Conversation = {
   account: string;
   address: string;
@@ -104,6 +110,7 @@ export type Conversation = {
   offer_ends_at: string | null;
   outcome: string | null;
   position: number | null;
+  presence: ChatPresence | null;
   queue: string;
   revision: number;
   score: number | null;

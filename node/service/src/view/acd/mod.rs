@@ -14,6 +14,7 @@ use strowger_core::acd::agent::{AgentRow, AgentState};
 use strowger_core::acd::callback::CallbackState;
 use strowger_core::acd::explanation::RoutingExplanation;
 use strowger_core::call::CallRow;
+use strowger_core::conversation::Medium;
 use strowger_core::ids::{AgentId, SkillName};
 use strowger_core::operations::restore_hold::HeldWork;
 use strowger_core::site::Site;
@@ -150,6 +151,10 @@ pub fn agents(state: &State) -> Vec<api::Agent> {
                 skills: spec.map(|spec| levels(&spec.skills)).unwrap_or_default(),
                 call: call.map(|call| call.id.to_string()),
                 with: call.and_then(|call| agent_activity::party_of(state, call, row)),
+                chats: row.inbox.load(Medium::Chat) as u64,
+                inbox_connected: state
+                    .uses_chat()
+                    .then(|| state.has_inbox_for(row, Medium::Chat)),
                 queues: row.queues(spec).map(ToString::to_string).collect(),
                 loans: row
                     .loans

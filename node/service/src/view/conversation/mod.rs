@@ -45,6 +45,7 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
         case: text(row.case),
         campaign: text(row.campaign.as_ref()),
         customer_left: row.customer_left,
+        presence: None,
         started_at: row.started_at.rfc3339(),
         updated_at: row.updated_at.rfc3339(),
         unanswered_at: row.awaiting_reply_since().map(TimeMs::rfc3339),
@@ -121,6 +122,9 @@ pub fn routing_summary(one: &api::Conversation) -> String {
         Some("kept") => "it is reserved for the customer's agent",
         Some("missed") => "the available agents have missed or declined it",
         Some("skills") => "no available agent has the required skills",
+        Some("nobody_at_work") if one.channel == "chat" => {
+            "no agent is at work with a connected inbox"
+        }
         Some("nobody_at_work") => "no agent is at work on this channel",
         _ => "all agents are busy or at capacity",
     };

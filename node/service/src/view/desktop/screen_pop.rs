@@ -30,6 +30,7 @@ pub fn targets(state: &State, site: &Site, row: &ConversationRow) -> Vec<api::De
         let spec = site.agents.get(&agent.id);
         agent.signed_in
             && row.assignee() != Some(&agent.id)
+            && (row.offline || state.has_inbox_for(agent, row.medium()))
             && spec.is_some_and(|spec| spec.capacity_for(row.medium()) > 0)
             && agent.queues(spec).any(|queue| queues.contains(&queue))
     });

@@ -1,0 +1,114 @@
+//! Chat presence as routing sees it: whose inbox is connected, and which visitors have gone.
+
+use crate::acd::agent::AgentRow;
+use crate::conversation::{ConversationRow, Medium, Participant};
+use crate::ids::{AgentId, InteractionId, TenantId};
+use crate::ports::Rows;
+use crate::state::command::Rejection;
+use crate::state::{State, TenantKey};
+
+impl State {
+    /// True if web chat is configured, or has been used.
+    pub fn uses_chat(&self) -> bool {
+        self.conversation_index.lanes.contains_key(&Medium::Chat)
+    }
+
+    /// False if the channel requires a connected inbox, and the agent has none.
+    pub fn has_inbox_for(&self, agent: &AgentRow, medium: Medium) -> bool {
+        let spec = || self.site(&agent.tenant)?.agents.get(&agent.id);
+        medium != Medium::Chat
+            || !self.has_level(3)
+            || agent.inbox.is_connected
+            || spec().is_some_and(|spec| spec.assume_inbox)
+    }
+
+    /// Every agent and every visitor of an open chat, and whether they are recorded as connected.
+    pub fn chat_participants(&self) -> impl Iterator<Item = (Participant, bool)> {
+        let agents = self.agents.values().map(|agent| {
+            (
+                Participant::Agent(agent.id.clone()),
+                agent.inbox.is_connected,
+            )
+        });
+        let chats = self
+            .conversations
+            .values()
+            .filter(|row| row.medium() == Medium::Chat);
+        agents.chain(chats.map(|row| (Participant::Visitor(row.id), row.gone_at.is_none())))
+    }
+
+    /// Refuses to hand a live chat to an agent who would not see it.
+    pub(crate) fn check_inbox_connected(
+        &self,
+        key: &TenantKey<AgentId>,
+        row: &ConversationRow,
+    ) -> Result<(), Rejection> {
+        let agent = self.agents.get(key);
+        if row.offline || agent.is_none_or(|agent| self.has_inbox_for(agent, row.medium())) {
+            return Ok(());
+        }
+        Err(Rejection::Conflict(format!(
+            "agent {} cannot take a chat: their inbox is not connected",
+            key.1
+        )))
+    }
+
+    pub(crate) fn record_presence(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        changes: Vec<(Participant, bool)>,
+    ) {
+        for (participant, is_connected) in changes {
+            match participant {
+                Participant::Agent(id) => {
+                    self.set_inbox_connected(&(tenant.clone(), id), is_connected)
+                }
+                Participant::Visitor(id) => self.set_visitor_connected(rows, id, is_connected),
+            }
+        }
+    }
+
+    /// Keeps chat online when level 3 is activated. Inboxes that no node reports then time out.
+    pub(crate) fn presume_inboxes_connected(&mut self) {
+        let agents = self
+            .agents
+            .values()
+            .filter(|agent| agent.signed_in && self.uses_chat());
+        let keys: Vec<_> = agents
+            .map(|agent| (agent.tenant.clone(), agent.id.clone()))
+            .collect();
+        for key in keys {
+            self.set_inbox_connected(&key, true);
+        }
+    }
+
+    fn set_inbox_connected(&mut self, key: &TenantKey<AgentId>, is_connected: bool) {
+        if let Some(agent) = self.agents.get_mut(key) {
+            agent.inbox.is_connected = is_connected;
+            // The review withdraws offers that nobody would see.
+            self.batch
+                .conversations
+                .review
+                .extend(agent.inbox.slots.keys());
+        }
+        self.update_agent_lanes(key);
+    }
+
+    fn set_visitor_connected(
+        &mut self,
+        rows: &mut dyn Rows,
+        id: InteractionId,
+        is_connected: bool,
+    ) {
+        let changed = self
+            .conversations
+            .get(&id)
+            .filter(|row| row.medium() == Medium::Chat && row.gone_at.is_none() != is_connected);
+        if let Some(mut row) = changed.cloned() {
+            row.gone_at = (!is_connected).then_some(self.meta.now);
+            self.conversation_event("interaction.updated", &row, []);
+            self.save_conversation(rows, row);
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! Turns heartbeats into the committed presence that routing needs. Only the leader times participants out.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_cluster::beat;
+use strowger_core::conversation::{ConversationChange, Participant};
+use strowger_core::ids::AgentId;
+use strowger_core::limits::CONVERSATION_BATCH;
+use strowger_core::state::command::{Command, Reply};
+use tokio::time::{Instant, sleep_until};
+
+use super::presence::{INTERVAL, Presence, live_nodes};
+use crate::cluster::quorum::is_active_leader;
+use crate::{NodeContext, tenant};
+
+/// A visitor's socket has a heartbeat every 5 s. The rest covers a reload, or loading the next page.
+pub const VISITOR_TTL: Duration = Duration::from_secs(12);
+/// The same for an agent's event stream or long poll.
+pub const STREAM_TTL: Duration = Duration::from_secs(15);
+/// The longest interval between an API client's plain polls.
+pub const POLL_TTL: Duration = Duration::from_secs(30);
+/// The time for a heartbeat to reach the leader.
+const TRANSIT: Duration = Duration::from_secs(3);
+/// The time for the clients of a silent node to notice, back off and reconnect.
+const FAILOVER_GRACE: Duration = Duration::from_secs(30);
+/// The next round repeats a change that has timed out.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Reports that a client follows an agent's inbox. A new connection is committed first, so the client sees its offers.
+pub async fn report_inbox(context: &NodeContext, agent: &AgentId, ttl: Duration) {
+    let is_connected = {
+        let state = context.state.read();
+        let row = tenant(&state).and_then(|tenant| state.agents.get(&(tenant, agent.clone())));
+        let Some(row) = row.filter(|_| state.uses_chat() && state.has_level(3)) else {
+            return;
+        };
+        row.inbox.is_connected
+    };
+    let participant = Participant::Agent(agent.clone());
+    context.presence.heartbeat(participant.clone(), ttl);
+    if !is_connected && context.has_quorum() {
+        commit(context, vec![(participant, true)]).await;
+    }
+}
+
+/// Commits the changes of presence while this node leads, for ever.
+pub async fn run(context: Arc<NodeContext>) {
+    let mut monitor = Monitor::default();
+    loop {
+        context
+            .until(|state| state.uses_chat() && state.has_level(3))
+            .await;
+        sleep_until(beat::aligned_deadline(INTERVAL)).await;
+        if !is_active_leader(&context) {
+            monitor = Monitor::default();
+            continue;
+        }
+        let committed: Vec<_> = context.state.read().chat_participants().collect();
+        let changes = monitor.changes(
+            &context.presence,
+            live_nodes(&context),
+            committed,
+            Instant::now(),
+        );
+        for batch in changes.chunks(CONVERSATION_BATCH) {
+            if !commit(&context, batch.to_vec()).await {
+                break;
+            }
+        }
+    }
+}
+
+/// Commits as the node, since presence is nobody's action. True on success.
+async fn commit(context: &NodeContext, changes: Vec<(Participant, bool)>) -> bool {
+    let Some(tenant) = tenant(&context.state.read()) else {
+        return false;
+    };
+    let change = Box::new(ConversationChange::Presence(changes));
+    let command = Command::Conversation { tenant, change };
+    let Ok(Reply::Conversation(reply)) = context.commands.propose(&command, COMMIT_TIMEOUT).await
+    else {
+        return false;
+    };
+    super::wait_readable(context, reply.index).await;
+    true
+}
+
+#[derive(Default)]
+struct Monitor {
+    /// The live nodes of the last round; empty on a new leader.
+    nodes: Vec<(u64, u64)>,
+    /// Since when each connected participant has lacked a heartbeat.
+    silent: BTreeMap<Participant, Instant>,
+}
+
+impl Monitor {
+    fn changes(
+        &mut self,
+        presence: &Presence,
+        nodes: Vec<(u64, u64)>,
+        committed: Vec<(Participant, bool)>,
+        now: Instant,
+    ) -> Vec<(Participant, bool)> {
+        let is_failover =
+            self.nodes.is_empty() || self.nodes.iter().any(|node| !nodes.contains(node));
+        self.nodes = nodes;
+        let (silent, mut changes) = (std::mem::take(&mut self.silent), Vec::new());
+        for (participant, is_connected) in committed {
+            match (is_connected, presence.is_alive(&participant, now)) {
+                (true, _) if is_failover => presence.keep_alive(participant, now + FAILOVER_GRACE),
+                (true, false) => {
+                    let since = silent.get(&participant).copied().unwrap_or(now);
+                    if since + TRANSIT <= now {
+                        changes.push((participant, false));
+                    } else {
+                        self.silent.insert(participant, since);
+                    }
+                }
+                (false, true) => changes.push((participant, true)),
+                (true, true) | (false, false) => {}
+            }
+        }
+        changes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The seconds at which a visitor's presence changes, given its heartbeats and the failure of node 2.
+    fn changes_at(heartbeats: &[u64], failure: u64) -> Vec<u64> {
+        let (presence, mut monitor, start) =
+            (Presence::default(), Monitor::default(), Instant::now());
+        let (visitor, mut seconds) = (Participant::Visitor(Default::default()), Vec::new());
+        for second in 0..200 {
+            let now = start + Duration::from_secs(second);
+            if heartbeats.contains(&second) {
+                presence.keep_alive(visitor.clone(), now + VISITOR_TTL);
+            }
+            let nodes = vec![(1, 1), (2, u64::from(second >= failure))];
+            let committed = vec![(visitor.clone(), seconds.len().is_multiple_of(2))];
+            if !monitor.changes(&presence, nodes, committed, now).is_empty() {
+                seconds.push(second);
+            }
+        }
+        seconds
+    }
+
+    #[test]
+    fn silence_disconnects_but_a_reload_or_failover_does_not() {
+        assert_eq!(changes_at(&[], 999), [33], "a new leader waits");
+        assert_eq!(changes_at(&[30, 44], 999), [59], "a reload");
+        assert_eq!(changes_at(&[30, 65], 999), [45, 65, 80], "a return");
+        assert_eq!(changes_at(&[30, 65], 38), [80], "a failover");
+        assert_eq!(changes_at(&[30], 50), [45], "a failover revives nobody");
+    }
+}
