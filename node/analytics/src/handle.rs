@@ -82,6 +82,18 @@ impl Analytics {
         Ok(self.sqlite.read()?.0)
     }
 
+    /// Catches up, and begins a read transaction on the whole history. Blocks.
+    ///
+    /// # Errors
+    /// If the file is incomplete or fails.
+    pub fn read_complete(&self) -> Result<Connection, CopyError> {
+        let head = *self.cluster.journal_head().borrow();
+        self.catch_up(limits::PURGE_WAIT)?;
+        let (db, checkpoint) = self.sqlite.read()?;
+        checkpoint.progress(head).require_complete()?;
+        Ok(db)
+    }
+
     /// Catches up, and begins a read transaction. `None` if the file is incomplete or fails. Blocks.
     pub(crate) fn snapshot(&self, timeout: Duration) -> Option<Connection> {
         let head = *self.cluster.journal_head().borrow();

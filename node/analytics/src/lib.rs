@@ -5,6 +5,7 @@ mod feed;
 mod handle;
 mod health;
 mod postgres;
+pub mod provenance;
 pub mod query;
 pub mod search;
 pub mod sqlite;

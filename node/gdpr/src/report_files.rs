@@ -3,12 +3,15 @@
 //!
 //! A file gets its name back only when it is complete. Times, sums and everybody else stay as they were.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
+use strowger_analytics::CopyError;
+use strowger_analytics::provenance::Provenance;
 use strowger_core::crm::person::redact_numbers;
-use strowger_delivery::personal_reports::{delete_if_stale, last_erasure};
+use strowger_delivery::personal_reports::{delete_stale, last_erasure};
 use strowger_delivery::report_columns;
 use strowger_delivery::report_files::{TempReport, UNFINISHED, report_dir};
 use strowger_platform::erasure_marks::ErasedSubjects;
@@ -27,13 +30,9 @@ const BOM: &[u8] = b"\xef\xbb\xbf";
 /// When a file cannot be read or written.
 pub fn erase(context: &NodeContext, erased: &ErasedSubjects) -> io::Result<usize> {
     let folder = report_dir(context);
-    let mut changed = 0;
     let erasure = last_erasure(&context.state.read());
+    let mut changed = delete_stale(&files(&folder), erasure, |all| current_facts(context, all))?;
     for path in files(&folder) {
-        if delete_if_stale(&path, erasure)? {
-            changed += 1;
-            continue;
-        }
         let made = TempReport(folder.join(format!("{UNFINISHED}{:016x}", rand::random::<u64>())));
         let ending = path.extension().and_then(|ending| ending.to_str());
         let has_changed = match ending {
@@ -55,6 +54,27 @@ pub fn erase(context: &NodeContext, erased: &ErasedSubjects) -> io::Result<usize
         }
     }
     Ok(changed)
+}
+
+/// The purge waits for a reporting database that is catching up. A failed one vouches for no report.
+fn current_facts(context: &NodeContext, all: &Provenance) -> io::Result<BTreeSet<u64>> {
+    match context
+        .analytics
+        .read_complete()
+        .and_then(|db| all.current_facts(&db))
+    {
+        Ok(facts) => Ok(facts),
+        Err(
+            why @ (CopyError::Backfilling(_)
+            | CopyError::Behind
+            | CopyError::WalFull
+            | CopyError::Store(_)),
+        ) => Err(io::Error::other(why.to_string())),
+        Err(why) => {
+            tracing::warn!(%why, "deleting all stored reports with personal data");
+            Ok(BTreeSet::new())
+        }
+    }
 }
 
 /// True if a file is gone meanwhile, or has another form than ours. It does not stop the others, as a full disk does.

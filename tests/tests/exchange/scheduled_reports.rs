@@ -113,7 +113,8 @@ fn a_saved_report_runs_for_its_period_and_stores_no_personal_data() {
         std::fs::read_to_string(&file).ok()
     });
     assert!(
-        file.with_file_name(format!(".daily {day}.csv.personal"))
+        !file
+            .with_file_name(format!(".daily {day}.csv.personal"))
             .exists()
     );
     assert!(

@@ -204,20 +204,6 @@ fn a_client_sees_no_callback_number_from_a_customer_record() {
 }
 
 #[test]
-fn personal_columns_are_recognised_under_any_alias() {
-    for (sql, is_personal) in [
-        ("select/**/* from cases", true),
-        ("SELECT c.* FROM [Customers] c", true),
-        ("SELECT hex(\"FIELDS\" ->> 'street') x FROM customers", true),
-        ("SELECT customer_id AS x FROM calls", true),
-        ("SELECT queue, 2 * count(*) FROM calls GROUP BY 1", false),
-        ("SELECT * FROM queue_visits", false),
-    ] {
-        assert_eq!(may_read_personal_data(sql), is_personal, "{sql}");
-    }
-}
-
-#[test]
 fn misleading_date_expressions_get_a_warning() {
     for (sql, count) in [
         ("SELECT CAST(min(x) AS Date)", 1),

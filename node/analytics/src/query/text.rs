@@ -4,7 +4,7 @@ use strowger_api::SQL_BYTES_MAX;
 use strowger_core::limits::AUDIT_TEXT_BYTES;
 
 use super::{QueryError, views};
-use crate::tables::{Sensitivity, TableDecl};
+use crate::tables::{Column, TableDecl};
 
 const QUOTES: [char; 5] = ['\'', '"', '`', '[', ']'];
 
@@ -38,8 +38,8 @@ pub fn audit_text(sql: &str) -> String {
     text
 }
 
-/// True if a statement names a column with personal data, or has a wildcard that might select one.
-pub fn may_read_personal_data(sql: &str) -> bool {
+/// The columns of a table that a statement names, or all if it has a wildcard.
+pub(crate) fn columns_in(sql: &str, table: &'static TableDecl) -> Vec<&'static Column> {
     let has_wildcard = tokens(sql)
         .zip(tokens(sql).skip(1))
         .any(|((_, before), (_, token))| {
@@ -48,10 +48,21 @@ pub fn may_read_personal_data(sql: &str) -> bool {
                     .iter()
                     .any(|word| word.eq_ignore_ascii_case(before))
         });
-    tables_in(sql).flat_map(views::columns).any(|column| {
-        column.sensitivity != Sensitivity::Plain
-            && (has_wildcard || find(sql, column.name).is_some())
-    })
+    views::columns(table)
+        .filter(|column| has_wildcard || find(sql, column.name).is_some())
+        .collect()
+}
+
+/// True if any part of a statement groups or aggregates rows.
+pub(crate) fn is_aggregate(sql: &str) -> bool {
+    tokens(sql)
+        .zip(tokens(sql).skip(1))
+        .any(|((_, token), (_, next))| {
+            matches!(
+                (token.to_ascii_lowercase().as_str(), next),
+                ("group", _) | ("count" | "sum" | "total" | "avg", "(")
+            )
+        })
 }
 
 fn is_declared(name: &str) -> bool {
@@ -100,7 +111,7 @@ pub(super) fn check(sql: &str) -> Result<(), QueryError> {
 }
 
 /// The tables whose names occur in a statement.
-pub(super) fn tables_in(sql: &str) -> impl Iterator<Item = &'static TableDecl> {
+pub(crate) fn tables_in(sql: &str) -> impl Iterator<Item = &'static TableDecl> {
     views::tables().filter(move |table| find(sql, table.name).is_some())
 }
 

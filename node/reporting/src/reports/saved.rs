@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use serde_json::Value;
+use strowger_analytics::provenance;
 use strowger_analytics::query::limits::TIMEOUT_MAX;
-use strowger_analytics::query::may_read_personal_data;
 use strowger_api::QueryResult;
 use strowger_core::ids::ReportName;
 use strowger_core::security::access::Role;
@@ -61,17 +61,24 @@ pub(super) async fn render_file(
         .run_sql(job, QueryKind::Saved, false)
         .await
         .map_err(|error| error.0.what)?;
-    if is_stored {
+    if let Some(folder) = &due.spec.folder {
         hide_customer_ids(&mut result);
-    }
-    if let Some(folder) = &due.spec.folder
-        && may_read_personal_data(&spec.sql)
-    {
         let (folder, file) = (report_dir(context).join(folder), due.file());
-        tokio::task::spawn_blocking(move || personal_reports::mark(&folder, &file, erasure))
-            .await
-            .map_err(|why| why.to_string())?
+        let (analytics, sql) = (Arc::clone(&context.analytics), spec.sql.clone());
+        let marking = tokio::task::spawn_blocking(move || -> Result<QueryResult, String> {
+            let traced = analytics
+                .read_complete()
+                .and_then(|db| provenance::trace(&db, &sql, &result.rows));
+            personal_reports::mark(
+                &folder,
+                &file,
+                erasure,
+                traced.map_err(|why| why.to_string())?,
+            )
             .map_err(|why| format!("report directory: {why}"))?;
+            Ok(result)
+        });
+        result = marking.await.map_err(|why| why.to_string())??;
     }
     let format = due.spec.format;
     let made = if format == ReportFormat::Html {

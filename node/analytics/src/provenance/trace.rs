@@ -1,0 +1,223 @@
+//! Matches the cells of a result, and the phrases within them, with the values that its statement may have read.
+
+use std::collections::{BTreeSet, HashMap};
+use std::ops::Range;
+
+use jiff::civil::Date;
+use rusqlite::Connection;
+use serde_json::Value;
+
+use super::Provenance;
+use super::scan::{self, SourceValue, normalise};
+use crate::CopyError;
+use crate::query::{columns_in, is_aggregate, tables_in};
+use crate::tables::{Column, Sensitivity, Type};
+
+/// A value with more holders is a category, such as a region.
+const HOLDERS_MAX: usize = 10;
+/// A number with more digits may be an identifier, as in number masking.
+const FIGURE_DIGITS_MAX: usize = 6;
+/// The longest value that is recognised within a cell.
+const PHRASE_WORDS_MAX: usize = 6;
+/// Bounds the memory to about 40 MB. A larger result is not traced.
+const PHRASES_MAX: usize = 100_000;
+
+/// Where a phrase occurs in the database.
+#[derive(Default)]
+struct Origin {
+    facts: BTreeSet<u64>,
+    /// The facts in which it is a customer's ID, whatever else has the same text.
+    ids: BTreeSet<u64>,
+    is_plain: bool,
+    is_master_data: bool,
+}
+
+struct Tracer {
+    origins: HashMap<String, Origin>,
+    /// The words of the statement, and so of its literals.
+    words: BTreeSet<String>,
+    is_aggregate: bool,
+}
+
+/// The provenance of a result that was read with names and free text hidden.
+///
+/// # Errors
+/// If SQLite fails.
+pub fn trace(db: &Connection, sql: &str, rows: &[Vec<Value>]) -> Result<Provenance, CopyError> {
+    let (mut provenance, mut reads) = (Provenance::default(), Vec::new());
+    for table in tables_in(sql) {
+        let mut columns = columns_in(sql, table);
+        columns.retain(|column| is_visible_text(column));
+        for column in columns
+            .iter()
+            .filter(|column| column.sensitivity != Sensitivity::Plain)
+        {
+            provenance
+                .columns
+                .entry(table.name.to_owned())
+                .or_default()
+                .insert(column.name.to_owned());
+        }
+        reads.push((table, columns));
+    }
+    if provenance.columns.is_empty() {
+        return Ok(provenance);
+    }
+    let Some(mut tracer) = Tracer::new(sql, rows) else {
+        return Ok(Provenance::unknown());
+    };
+    if tracer.origins.is_empty() {
+        return Ok(provenance);
+    }
+    for (table, columns) in reads {
+        scan::values(db, table, &columns, &mut |one| tracer.observe(&one))?;
+    }
+    scan::master_data(db, &mut |text| {
+        if let Some(origin) = tracer.origins.get_mut(text) {
+            origin.is_master_data = true;
+        }
+    })?;
+    for row in rows {
+        let Some(values) = tracer.personal_values(row) else {
+            return Ok(Provenance::unknown());
+        };
+        provenance.values.extend(values);
+    }
+    Ok(provenance)
+}
+
+impl Tracer {
+    fn new(sql: &str, rows: &[Vec<Value>]) -> Option<Self> {
+        let mut tracer = Self {
+            origins: HashMap::new(),
+            words: normalise(sql).split(' ').map(str::to_owned).collect(),
+            is_aggregate: is_aggregate(sql),
+        };
+        for cell in rows.iter().flatten() {
+            let Some(text) = tracer.text(cell) else {
+                continue;
+            };
+            let words: Vec<&str> = text.split(' ').filter(|_| !is_figure(cell)).collect();
+            for phrase in phrases(&words)
+                .map(|(_, phrase)| phrase)
+                .chain([text.clone()])
+            {
+                tracer.origins.entry(phrase).or_default();
+                if tracer.origins.len() > PHRASES_MAX {
+                    return None;
+                }
+            }
+        }
+        Some(tracer)
+    }
+
+    /// A cell's normalised text, unless it is masked, or is a count or sum.
+    fn text(&self, cell: &Value) -> Option<String> {
+        let is_long = cell
+            .as_u64()
+            .is_some_and(|number| number.to_string().len() > FIGURE_DIGITS_MAX);
+        let text = match cell {
+            Value::String(text) => normalise(text),
+            Value::Number(number) if is_long || !self.is_aggregate => {
+                normalise(number.to_string().trim_end_matches(".0"))
+            }
+            _ => return None,
+        };
+        Some(text).filter(|text| !text.is_empty())
+    }
+
+    fn observe(&mut self, value: &SourceValue<'_>) {
+        let Some(origin) = self.origins.get_mut(&value.text) else {
+            return;
+        };
+        origin.is_plain |= value.holder.is_none();
+        if ["customer_id", "merged_from"].contains(&value.column.name) {
+            origin.ids.extend(value.fact());
+        } else if origin.facts.len() <= HOLDERS_MAX {
+            origin.facts.extend(value.fact());
+        }
+    }
+
+    /// The facts behind each personal value of a row; `None` if the row may be anybody's.
+    fn personal_values(&self, row: &[Value]) -> Option<Vec<BTreeSet<u64>>> {
+        let (mut values, mut texts, mut ids) = (Vec::new(), Vec::new(), BTreeSet::<u64>::new());
+        for cell in row {
+            for origin in self.origins_of(cell)? {
+                ids.extend(&origin.ids);
+                if origin.is_master_data || origin.facts.is_empty() {
+                    continue;
+                }
+                texts.extend(cell.is_string().then_some(&origin.facts));
+                values.extend((origin.facts.len() <= HOLDERS_MAX).then(|| origin.facts.clone()));
+            }
+        }
+        // A row of a list can identify a person by a combination of shared values.
+        if !self.is_aggregate
+            && ids.is_empty()
+            && let Some(rarest) = texts.into_iter().min_by_key(|facts| facts.len())
+        {
+            if rarest.len() > HOLDERS_MAX {
+                return None;
+            }
+            ids.extend(rarest);
+        }
+        values.extend(ids.into_iter().map(|fact| BTreeSet::from([fact])));
+        Some(values)
+    }
+
+    /// `None` if the cell has text of unknown origin.
+    fn origins_of(&self, cell: &Value) -> Option<Vec<&Origin>> {
+        let Some(text) = self.text(cell) else {
+            return Some(Vec::new());
+        };
+        let whole = self.origin(&text);
+        if whole.is_some() || is_figure(cell) {
+            return Some(Vec::from_iter(whole));
+        }
+        let words: Vec<&str> = text.split(' ').collect();
+        let (mut origins, mut matched) = (Vec::new(), BTreeSet::<usize>::new());
+        for (span, phrase) in phrases(&words) {
+            if let Some(origin) = self.origin(&phrase) {
+                origins.push(origin);
+                matched.extend(span);
+            }
+        }
+        let rest: String = words
+            .iter()
+            .enumerate()
+            .filter(|(index, word)| !matched.contains(index) && !self.words.contains(**word))
+            .map(|(_, word)| *word)
+            .collect();
+        (rest.len() <= FIGURE_DIGITS_MAX && rest.bytes().all(|byte| byte.is_ascii_digit()))
+            .then_some(origins)
+    }
+
+    fn origin(&self, phrase: &str) -> Option<&Origin> {
+        self.origins.get(phrase).filter(|one| {
+            one.is_plain || one.is_master_data || !one.facts.is_empty() || !one.ids.is_empty()
+        })
+    }
+}
+
+fn is_visible_text(column: &Column) -> bool {
+    column.kind == Type::Json
+        || column.kind == Type::Text
+            && !matches!(column.sensitivity, Sensitivity::Name | Sensitivity::Content)
+}
+
+/// True for a number, month, date or time, which is personal only if somebody holds exactly that value.
+fn is_figure(cell: &Value) -> bool {
+    cell.as_str().is_none_or(|text| {
+        text.parse::<Date>().is_ok() || format!("{text}-01").parse::<Date>().is_ok()
+    })
+}
+
+/// The runs of consecutive words, with their positions.
+fn phrases<'a>(words: &'a [&'a str]) -> impl Iterator<Item = (Range<usize>, String)> + 'a {
+    (1..=PHRASE_WORDS_MAX).flat_map(move |length| {
+        words
+            .windows(length)
+            .enumerate()
+            .map(move |(start, run)| (start..start + length, run.join(" ")))
+    })
+}
