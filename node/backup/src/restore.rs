@@ -1,13 +1,13 @@
 //! `strowgerd restore`: makes the first node of a new cluster from a backup.
 
 mod archive;
+mod missing;
 
 use std::path::{Path, PathBuf};
 
 use strowger_cluster::copy::RowsFile;
 use strowger_cluster::identity::{self, Identity};
 use strowger_cluster::offline::{self, BootstrapSource};
-use strowger_core::conversation::AttachmentFile;
 use strowger_core::ids::{ErasureId, NodeId};
 use strowger_core::operations::rules::restore_hold::restore_commands;
 use strowger_core::ports::Table;
@@ -21,7 +21,6 @@ use strowger_platform::config::NodeConfig;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::ownership::Owner;
 use strowger_platform::secrets::{SealKey, Vault};
-use strowger_recording::attachments::AttachmentStore;
 
 use super::later::LaterState;
 use super::manifest::Manifest;
@@ -66,6 +65,9 @@ pub struct RestoreOptions {
     /// Do not reapply the later deletion of this conversation, case, recording or voicemail, or `all`; repeatable
     #[arg(long, value_name = "ID")]
     skip_deletion: Vec<String>,
+    /// Accept a backup that lacks attachments or audio, and list them
+    #[arg(long, conflicts_with = "list")]
+    allow_missing: bool,
     /// Only verify the backup, and list later erasures and deletions
     #[arg(long)]
     check: bool,
@@ -95,12 +97,19 @@ pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     let (manifest, rows) = (Manifest::verify(from)?, from.join("rows"));
     let bytes: u64 = manifest.files.iter().map(|file| file.bytes).sum();
     let old_key = read_key(options, &rows)?;
+    let losses = missing::in_snapshot(&manifest, from).map_err(failed)?;
+    missing::accept(options, code::BACKUP_DAMAGED, &losses)?;
     let mut later = match options.erased {
         Some(_) => LaterState::after(manifest.taken.index),
         None => LaterState::from_sibling_backup(from, &manifest),
     };
     if options.check {
-        print_check(&manifest, bytes, &select_later(options, &manifest, later)?);
+        print_check(
+            &manifest,
+            bytes,
+            &select_later(options, &manifest, later)?,
+            &losses,
+        );
         return Ok(());
     }
     let config = NodeConfig::load(&options.config)?;
@@ -198,7 +207,6 @@ fn found(config: &NodeConfig, restored: Restored) -> Result<(), OperatorError> {
         .map(encode_command)
         .collect();
     let (mut opened, mut lost) = (0_u64, 0_u64);
-    let (attached, mut missing) = (AttachmentStore::new(&config.data), 0);
     let edit = |table: Table, key: &[u8], value: Vec<u8>| match table {
         // The nodes that made these requests are not in the new cluster.
         Table::Reply => None,
@@ -214,11 +222,6 @@ fn found(config: &NodeConfig, restored: Restored) -> Result<(), OperatorError> {
         }
         Table::Recording => Some(sounds.rewrite_recording(&vault, old_key.as_ref(), value)),
         Table::Message => Some(sounds.rewrite_voicemail(value)),
-        Table::Attachment => {
-            let file = AttachmentFile::from_row(&value);
-            missing += u64::from(file.is_some_and(|file| attached.file_size(file.id).is_none()));
-            Some(value)
-        }
         _ => Some(value),
     };
     let founding = BootstrapSource {
@@ -241,11 +244,6 @@ fn found(config: &NodeConfig, restored: Restored) -> Result<(), OperatorError> {
     );
     carried.report.iter().for_each(|line| eprintln!("{line}"));
     sounds.report_missing(&config.data);
-    if missing > 0 {
-        eprintln!(
-            "warning: {missing} attachments are not in this backup: see `strowger explain SW1177`"
-        );
-    }
     print_next_steps(lost);
     bootstrap::load(config)?;
     let owner = Owner::for_daemon(config, None)?;
@@ -253,9 +251,14 @@ fn found(config: &NodeConfig, restored: Restored) -> Result<(), OperatorError> {
 }
 
 /// The result of `--check`.
-fn print_check(manifest: &Manifest, bytes: u64, later: &LaterState) {
+fn print_check(manifest: &Manifest, bytes: u64, later: &LaterState, losses: &[String]) {
+    let verdict = if losses.is_empty() {
+        "whole"
+    } else {
+        "incomplete"
+    };
     println!(
-        "whole cluster={} entry={} taken_at={} rows={} bytes={bytes}",
+        "{verdict} cluster={} entry={} taken_at={} rows={} bytes={bytes}",
         manifest.cluster, manifest.taken.index, manifest.taken_at, manifest.rows
     );
     for row in later.erasures.values() {

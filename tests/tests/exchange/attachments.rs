@@ -159,7 +159,17 @@ fn every_kind_of_backup_restores_attachments() {
         verb("backup", &file, &["--to", text(&incomplete)]),
         &["SW0112", "1 attachments are not included"],
     );
-    assert!(incomplete.join("manifest.json").exists());
+    let partial = node_file(&offsite.path("partial"), 1);
+    let restore = |flags: &[&str]| {
+        verb(
+            "restore",
+            &partial,
+            &[&["--from", text(&incomplete), "--without-key"][..], flags].concat(),
+        )
+    };
+    fails(restore(&["--check"]), &["SW0113", &in_base.id]);
+    fails(restore(&[]), &["SW0113", "--allow-missing"]);
+    assert!(succeeds(restore(&["--allow-missing"])).contains(&in_base.id));
     succeeds(offsite.restore("deleted", &["--until-entry", &entry]));
     let node = offsite.path("deleted/node.toml");
     let restored = Daemon::run(&node, 1);
@@ -206,6 +216,11 @@ fn every_kind_of_backup_restores_attachments() {
         offsite.restore("check", &["--check"]),
         &["SW0471", &in_base.id],
     );
+    fails(
+        offsite.restore("refused", &[]),
+        &["SW0471", "--allow-missing"],
+    );
+    assert!(succeeds(offsite.restore("accepted", &["--allow-missing"])).contains(&in_base.id));
 }
 
 #[test]

@@ -12,14 +12,12 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::object_store::Backend;
 
 use super::{
-    RestoreOptions, Restored, failed, found, prepare, print_check, read_key_file, select_later,
+    RestoreOptions, Restored, failed, found, missing, prepare, print_check, read_key_file,
+    select_later,
 };
 use crate::Manifest;
 use crate::continuous::{Catalog, Recovery, Repository, Target};
 use crate::later::LaterState;
-
-/// Lost audio files that are named; further ones are counted.
-const LOSSES_NAMED: usize = 20;
 
 /// Lists, verifies or restores the archive.
 pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
@@ -66,10 +64,9 @@ pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     let (samples, losses) =
         recovery.fetch_files(&rows, &exported.blobs, data.map(|_| scratch.0.as_path()))?;
     let bytes = rows.metadata().map_err(failed)?.len();
-    let damage = file_damage(&losses);
+    missing::accept(options, code::BACKUP_ARCHIVE_DAMAGED, &losses)?;
     let Some(config) = &config else {
-        damage.map_or(Ok(()), Err)?;
-        print_check(&manifest, bytes, &later);
+        print_check(&manifest, bytes, &later, &losses);
         return Ok(());
     };
     for directory in ["blobs", "recordings", "attachments"]
@@ -89,11 +86,7 @@ pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
             later,
             old_key,
         },
-    )?;
-    if let Some(fault) = damage {
-        eprintln!("warning: {fault}");
-    }
-    Ok(())
+    )
 }
 
 /// For the restore of a plain backup: what the node file's archive knows of the time after the entry `since`.
@@ -162,16 +155,6 @@ fn open(
 ) -> Result<Catalog, OperatorError> {
     let archive = Repository::new(backend, &read_key_file(key_file)?.1);
     Catalog::open(&archive.expect("the key was parsed"), timeline)
-}
-
-fn file_damage(losses: &[String]) -> Option<OperatorError> {
-    let named = losses.chunks(LOSSES_NAMED).next()?.join(", ");
-    let what = format!(
-        "the archived audio and attachments have {} faults: {named}",
-        losses.len()
-    );
-    let next = "all records are intact; reapply the site file if one of its audio files (blobs) is affected";
-    Some(OperatorError::new(code::BACKUP_ARCHIVE_DAMAGED, what, next))
 }
 
 /// Without an offset, the time is in the site's `zone`.
