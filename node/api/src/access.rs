@@ -93,8 +93,8 @@ pub struct AuditEntry {
     pub what: String,
     /// The target, such as an agent, call or version; may be empty.
     pub on: String,
-    /// `done` or `refused`.
+    /// `done`, `refused`, or `failed` for a query.
     pub outcome: String,
-    /// Why it was rejected.
+    /// Why it was rejected, or the error code of a failed query.
     pub error: Option<String>,
 }

@@ -47,6 +47,13 @@ async fn a_query_is_audited_and_needs_an_unrestricted_login() {
         audit.contains("FROM customers WHERE name = ?") && !audit.contains("Anna"),
         "{audit}"
     );
+    let bad = json!({"sql": "SELECT agnt FROM calls"});
+    bench.ask("POST", "/v1/query", Some(&bad)).await;
+    let audit = bench.get("/v1/audit?last=2").await;
+    let outcome =
+        |index: usize| json!(["what", "outcome", "error"].map(|field| audit[index][field].clone()));
+    assert_eq!(outcome(0), json!(["query", "failed", "SW1155"]));
+    assert_eq!(outcome(1), json!(["query", "done", null]));
     for (access, status) in [
         (json!({"role": "supervisor"}), 200),
         (json!({"role": "reader"}), 403),

@@ -171,6 +171,15 @@ pub fn set_audit_target(thing: &str) {
     let _ = PRESENT.try_with(|present| thing.clone_into(&mut present.deed.borrow_mut().on));
 }
 
+/// Separates the operation from the error code in the stored audit entry of a failed request.
+pub const AUDIT_FAILURE: &str = " failed with ";
+
+/// Marks the request's audit entry as failed. It gets only the code, since a message may quote personal data.
+pub fn set_audit_failure(code: &str) {
+    let _ =
+        PRESENT.try_with(|present| present.deed.borrow_mut().what.extend([AUDIT_FAILURE, code]));
+}
+
 /// The refusal of a request without a valid token.
 pub fn unauthorized(what: &str) -> ApiError {
     let next = "log in (`strowger login`), or specify a token file with --token-file or STROWGER_TOKEN_FILE";

@@ -12,6 +12,7 @@ use strowger_service::crm::customers::read_blocking;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 use strowger_service::reverse_scan::newest_first;
+use strowger_service::security::principal::AUDIT_FAILURE;
 
 use crate::api::call::cdrs::{parse_page_cursor, parse_time};
 use crate::limits;
@@ -63,19 +64,23 @@ fn read(rows: &dyn RowsRead, wanted: &AuditSelection, before: u64) -> Vec<api::A
 }
 
 fn shown(key: &[u8], row: AuditRow) -> api::AuditEntry {
-    let outcome = if row.refused.is_none() {
-        "done"
-    } else {
-        "refused"
+    let (what, outcome, error) = match (row.what.split_once(AUDIT_FAILURE), &row.refused) {
+        (Some((what, code)), _) => (what, "failed", Some(code.to_owned())),
+        (None, Some(why)) => (
+            row.what.as_str(),
+            "refused",
+            Some(strowger_api::reword(why)),
+        ),
+        (None, None) => (row.what.as_str(), "done", None),
     };
     api::AuditEntry {
         cursor: hex::encode(key),
         at: row.at.rfc3339(),
         by: row.by,
         token: row.token.map(|token| token.to_string()),
-        what: row.what,
+        what: what.to_owned(),
         on: row.on,
         outcome: outcome.to_owned(),
-        error: row.refused.as_deref().map(strowger_api::reword),
+        error,
     }
 }

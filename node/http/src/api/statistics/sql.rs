@@ -4,12 +4,16 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::Query;
-use strowger_analytics::query::{audit_text, columns, limits, tables};
+use strowger_analytics::query::{QueryError, audit_text, columns, limits, tables};
 use strowger_api::{QueryResult, SqlColumn, SqlQuery, SqlSchemaQuery, SqlTable};
+use strowger_service::commit::{audit_request, internal_error};
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::{Reader, Unscoped};
-use strowger_service::security::principal::set_audit_target;
+use strowger_service::security::principal::{
+    set_audit_failure, set_audit_target, spawn_with_principal,
+};
 use strowger_service::statistics::sql::QueryKind;
+use tokio::sync::oneshot;
 
 use super::report_page::parse_period;
 
@@ -33,18 +37,29 @@ pub async fn query(
         }
         job.timeout = Duration::from_secs(seconds);
     }
-    // Audited first, because an error message can reveal data too.
     reader.count_change()?;
     set_audit_target(&audit_text(&query.sql));
-    reader.audit().await?;
     let kind = if query.allow_incomplete {
         QueryKind::AdHocIncomplete
     } else {
         QueryKind::AdHoc
     };
-    context
-        .run_sql(job, kind, query.period.is_some())
+    // The task outlives the request, so that a cancelled query is audited too.
+    let (_connected, disconnected) = oneshot::channel::<()>();
+    let audited = spawn_with_principal(async move {
+        let result = tokio::select! {
+            result = context.run_sql(job, kind, query.period.is_some()) => result,
+            _ = disconnected => Err(ApiError(QueryError::Unavailable("cancelled".to_owned()).into())),
+        };
+        if let Err(ApiError(fault)) = &result {
+            set_audit_failure(&fault.code);
+        }
+        // An error message can reveal data too, so it also waits for the audit entry.
+        audit_request(&context).await.and(result)
+    });
+    audited
         .await
+        .map_err(|error| internal_error(&error))?
         .map(Json)
 }
 
