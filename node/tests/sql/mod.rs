@@ -69,6 +69,20 @@ async fn a_query_is_audited_and_needs_an_unrestricted_login() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_reader_cannot_filter_calls_by_a_masked_customer_id() {
+    let bench = bench().await;
+    let reader = bench.token(json!({"role": "reader"})).await;
+    for (path, status) in [("/v1/cdrs", 200), ("/v1/cdrs?customer=C1", 403)] {
+        assert_eq!(
+            bench.ask_as(Some(&reader), "GET", path, None).await.0,
+            status,
+            "{path}"
+        );
+    }
+    bench.context.stop.cancel();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_failing_report_leaves_the_others_on_the_page() {
     let bench = bench().await;
     let (status, _, page) = bench

@@ -59,9 +59,6 @@ async fn validate(reader: &Reader, query: FullTextQuery) -> Result<SearchRequest
             &format!("use 1 to {SEARCH_WORDS_MAX}; punctuation is ignored"),
         ));
     }
-    if query.customer.is_some() && reader.mask.hides_content() {
-        return Err(reader.forbid("may not search by a masked field"));
-    }
     let zone = reader.zone();
     let from = parse_time(query.from.as_deref(), &zone)?.unwrap_or_default();
     let to = parse_time(query.to.as_deref(), &zone)?.unwrap_or(TimeMs(u64::MAX));

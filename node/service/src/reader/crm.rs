@@ -33,6 +33,9 @@ impl Reader {
 
     /// The id of the customer whom a filter names.
     pub async fn named_customer(&self, word: Option<&str>) -> Result<Option<CustomerId>, ApiError> {
+        if word.is_some() && self.mask.hides_content() {
+            return Err(self.forbid("may not search by a masked field"));
+        }
         filters::resolve_customer_filter(&self.context, word).await
     }
 
