@@ -22,7 +22,7 @@ use strowger_core::crm::rules::customers::{customers_by_number, read_customer};
 use strowger_core::crm::sharing::{SharedAddresses, shared_addresses};
 use strowger_core::crm::{DataSubject, EraseRequest, ErasureRow, keys};
 use strowger_core::ids::{ClientName, CustomerId, ErasureId, TenantId};
-use strowger_core::limits::ERASURE_MARKS;
+use strowger_core::limits::{ERASURE_MARKS, ERASURES};
 use strowger_core::number::E164;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::scan::scan_all;
@@ -446,12 +446,12 @@ async fn begin(
     }
 }
 
-/// The newest erasures that all nodes have confirmed, newest first.
+/// The newest erasures that all nodes have confirmed, with room for the parts of reapplied ones.
 fn confirmed(rows: &dyn RowsRead, tenant: &TenantId) -> Vec<ErasureRow> {
     let mut newest = VecDeque::new();
     for (_, row) in scan_all(rows, Table::Erased, keys::completed_erasures(tenant), None) {
         newest.push_front(row);
-        newest.truncate(limits::PAGE_DEFAULT);
+        newest.truncate(limits::PAGE_DEFAULT + ERASURES);
     }
     newest.iter().filter_map(|row| decode_row(row)).collect()
 }
@@ -465,7 +465,12 @@ pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::Erasure>>
             let open = centre.erasures.values().filter(|row| row.tenant == tenant);
             open.rev().cloned().collect()
         };
-        let all = open.into_iter().chain(confirmed(rows, &tenant));
+        let all = view::crm::receipts(open.into_iter().chain(confirmed(rows, &tenant)));
+        let (open, done): (Vec<_>, Vec<_>) =
+            all.into_iter().partition(|row| row.confirmed_at.is_none());
+        let all = open
+            .into_iter()
+            .chain(done.into_iter().take(limits::PAGE_DEFAULT));
         // There may be a thousand, and calls wait while the state is read.
         all.map(|row| view::crm::erasure(&shared.read(), &row))
             .collect()

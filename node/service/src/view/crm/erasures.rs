@@ -1,5 +1,8 @@
 //! People who are being erased: how far that has come, and the backups in which they still are.
 
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
 use strowger_api as api;
 use strowger_core::cluster::host::RetainedBackup;
 use strowger_core::crm::ErasureRow;
@@ -12,6 +15,46 @@ use strowger_platform::fault::code;
 
 use crate::limits;
 use crate::view::operations::alarms::Finding;
+
+/// One row per request, newest first. A restore reapplies an erasure in parts, one for each customer or address.
+pub fn receipts(rows: impl Iterator<Item = ErasureRow>) -> Vec<ErasureRow> {
+    // A row that is confirmed while it is being listed occurs twice.
+    let parts: BTreeMap<_, ErasureRow> = rows.map(|row| (row.id, row)).collect();
+    let mut requests = BTreeMap::new();
+    for part in parts.into_values() {
+        match requests.entry((part.asked_at, part.original_id.unwrap_or(part.id))) {
+            Entry::Vacant(entry) => {
+                entry.insert(part);
+            }
+            Entry::Occupied(entry) => add_part(entry.into_mut(), part),
+        }
+    }
+    requests.into_values().rev().collect()
+}
+
+/// The whole is only as far as its slowest part.
+fn add_part(whole: &mut ErasureRow, part: ErasureRow) {
+    let latest = |one: Option<TimeMs>, other: Option<TimeMs>| Some(one?.max(other?));
+    whole.gone_at = latest(whole.gone_at, part.gone_at);
+    whole.confirmed_at = latest(whole.confirmed_at, part.confirmed_at);
+    whole.index = whole.gone_at.map_or(0, |_| whole.index.max(part.index));
+    whole.counts.calls += part.counts.calls;
+    whole.counts.recordings += part.counts.recordings;
+    whole.counts.messages += part.counts.messages;
+    for (table, counts) in part.tables {
+        let sum = whole.tables.entry(table).or_default();
+        sum.deleted += counts.deleted;
+        sum.redacted += counts.redacted;
+    }
+    add_distinct(&mut whole.held, part.held);
+    add_distinct(&mut whole.archive_objects, part.archive_objects);
+    add_distinct(&mut whole.manual_actions, part.manual_actions);
+}
+
+fn add_distinct<T: PartialEq>(all: &mut Vec<T>, mut more: Vec<T>) {
+    more.retain(|one| !all.contains(one));
+    all.append(&mut more);
+}
 
 /// An erasure as everybody may see it who may know of it.
 pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
@@ -215,6 +258,25 @@ mod tests {
         };
         state.erasures.insert(row.clone());
         (state, row)
+    }
+
+    #[test]
+    fn the_parts_of_a_reapplied_erasure_have_one_receipt() {
+        let (_, other) = state();
+        let part = |id, confirmed_at| ErasureRow {
+            id: ErasureId(id),
+            original_id: Some(ErasureId(900)),
+            counts: ErasedCounts {
+                calls: 2,
+                ..ErasedCounts::default()
+            },
+            confirmed_at,
+            ..other.clone()
+        };
+        let rows = [part(52, None), part(51, Some(TimeMs(9))), other.clone()];
+        let mut whole = part(51, None);
+        whole.counts.calls = 4;
+        assert_eq!(receipts(rows.into_iter()), [whole, other]);
     }
 
     #[test]
