@@ -128,27 +128,28 @@ impl Analytics {
         result
     }
 
-    /// Purges the file of what was deleted up to the applied entry `upto`, once PostgreSQL has deleted it too.
+    /// Waits briefly until PostgreSQL, if configured, has all of this node's changes. False on a timeout.
+    pub async fn wait_for_postgres(&self) -> bool {
+        let head = *self.cluster.journal_head().borrow();
+        let deadline = Instant::now() + limits::PURGE_WAIT;
+        let is_behind = |postgres: &PostgresCopy| {
+            let health = postgres.health.lock();
+            health.progress.index < head || !health.progress.pending.is_empty()
+        };
+        while self.postgres.get().is_some_and(is_behind) {
+            if Instant::now() >= deadline {
+                return false;
+            }
+            sleep(limits::BATCH_INTERVAL / 4).await;
+        }
+        true
+    }
+
+    /// Purges the file of what was deleted up to the applied entry `upto`.
     ///
     /// # Errors
     /// If that has to be retried.
     pub async fn purge(self: &Arc<Self>, upto: u64) -> Result<(), CopyError> {
-        let head = *self.cluster.journal_head().borrow();
-        if let Some(postgres) = self.postgres.get() {
-            let deadline = Instant::now() + limits::PURGE_WAIT;
-            let has_deleted = || {
-                let health = postgres.health.lock();
-                health.progress.index >= head && health.progress.pending.is_empty()
-            };
-            while !has_deleted() {
-                if Instant::now() >= deadline {
-                    return Err(CopyError::Postgres(
-                        "it has not applied the erasure yet".to_owned(),
-                    ));
-                }
-                sleep(limits::BATCH_INTERVAL / 4).await;
-            }
-        }
         let result = self.blocking(move |own| own.sqlite.purge(upto)).await;
         self.wake.notify_one();
         result

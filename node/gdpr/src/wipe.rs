@@ -7,6 +7,7 @@
 //! A node whose log was purged cannot help another one that is behind with single entries, but only with everything. So
 //! nodes that are down are waited for first, as long as the day allows it, and the nodes do it one after the other.
 
+use std::io;
 use std::sync::Arc;
 
 use strowger_cluster::Cluster;
@@ -16,11 +17,12 @@ use strowger_core::ports::Table;
 use strowger_core::site::Site;
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
-use strowger_platform::erasure_marks::ErasedSubjects;
+use strowger_platform::erasure_marks::{AWAITS_POSTGRES, ErasedSubjects};
 use strowger_platform::logging;
 use strowger_recording::catalog;
 use strowger_recording::store::Store;
 use strowger_service::NodeContext;
+use tokio::fs::{self, File};
 use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::limits;
@@ -33,6 +35,9 @@ pub async fn run(context: Arc<NodeContext>) {
     let (mut cleaned, mut told) = (Instant::now(), "");
     loop {
         every.tick().await;
+        if let Err(why) = release_confirmation(&context).await {
+            tracing::warn!(%why, "cannot confirm erasures in PostgreSQL");
+        }
         let now = context.now();
         let own = (
             NodeId(context.cluster.node()),
@@ -110,6 +115,14 @@ async fn clean(context: &Arc<NodeContext>, upto: u64) -> Result<Option<&'static 
         .purge(upto)
         .await
         .map_err(|why| why.to_string())?;
+    if !context.analytics.wait_for_postgres().await {
+        if !context.has_level(3) {
+            return Ok(Some("PostgreSQL has not applied the erasure"));
+        }
+        hold_confirmation(context)
+            .await
+            .map_err(|why| format!("{AWAITS_POSTGRES}: {why}"))?;
+    }
     // The wipe purges the log. Entries that are not archived yet would leave a gap in the recovery window.
     let mut backup = context.continuous_backup.subscribe();
     let archived =
@@ -127,6 +140,21 @@ async fn clean(context: &Arc<NodeContext>, upto: u64) -> Result<Option<&'static 
     let wiped = context.cluster.wipe(upto).await;
     let is_clean = wiped.map_err(|why| why.to_string())?;
     Ok((!is_clean).then_some("still in use by a backup or a lagging node"))
+}
+
+/// Lets the wipe proceed without PostgreSQL, which then needs a backfill. The host report carries the flag.
+async fn hold_confirmation(context: &NodeContext) -> io::Result<()> {
+    let data = context.cluster.data_dir();
+    File::create(data.join(AWAITS_POSTGRES)).await?;
+    File::open(data).await?.sync_all().await
+}
+
+async fn release_confirmation(context: &NodeContext) -> io::Result<()> {
+    let flag = context.cluster.data_dir().join(AWAITS_POSTGRES);
+    if fs::try_exists(&flag).await? && context.analytics.wait_for_postgres().await {
+        fs::remove_file(flag).await?;
+    }
+    Ok(())
 }
 
 /// Takes erased people out of what this node has besides the store. False while it has the sound of a recording that

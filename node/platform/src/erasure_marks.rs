@@ -17,6 +17,9 @@ use strowger_dialplan::numbering;
 
 use crate::secrets::Vault;
 
+/// A flag file in the data directory: the node has purged an erasure that PostgreSQL has yet to apply.
+pub const AWAITS_POSTGRES: &str = "erasure-awaits-postgres";
+
 /// The key of a tenant's marks.
 #[derive(Clone)]
 pub struct TombstoneKey(pub [u8; 32]);

@@ -30,6 +30,9 @@ pub struct HostReport {
     /// Service addresses with an emergency call that began without quorum. No other node could resume it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pinned: Vec<IpAddr>,
+    /// PostgreSQL may still hold people who were erased up to `wiped`, which delays the confirmation.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub awaits_postgres: bool,
 }
 
 /// The last backups that were taken through a node. Each is one of the whole exchange.

@@ -104,6 +104,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("RouteSpec.pattern", 3),
     ("RouteSpec.prepend", 3),
     ("RouteSpec.extensions", 3),
+    ("Host.awaits_postgres", 3),
     ("HoursSpec.night", 3),
     ("Codes.echo_test", 3),
     ("ParkSpec.lot", 3),

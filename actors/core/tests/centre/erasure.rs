@@ -521,8 +521,9 @@ fn erasure_is_over_when_every_node_has_confirmed_it() {
     goes_on(&mut world, id);
     let index = erasure(&world, id).index;
     assert!(index > 0 && erasure(&world, id).person.is_none());
-    let mut wiped = |node: u64, wiped: u64| {
+    let mut wiped = |node: u64, wiped: u64, awaits_postgres: bool| {
         let host = HostReport {
+            awaits_postgres,
             wiped,
             ..HostReport::default()
         };
@@ -536,13 +537,14 @@ fn erasure_is_over_when_every_node_has_confirmed_it() {
         let over = rows.scan(Table::Erased, &[], None, usize::MAX).len();
         (world.state(|state| state.erasures.len()), over)
     };
-    for (node, upto, wanted) in [
-        (1, index, (1, 0)),
-        (2, index - 1, (1, 0)),
-        (3, index + 9, (1, 0)),
-        (2, index, (0, 1)),
+    for (node, upto, awaits_postgres, wanted) in [
+        (1, index, false, (1, 0)),
+        (2, index - 1, false, (1, 0)),
+        (3, index + 9, false, (1, 0)),
+        (2, index, true, (1, 0)),
+        (2, index, false, (0, 1)),
     ] {
-        assert_eq!(wiped(node, upto), wanted, "node {node}");
+        assert_eq!(wiped(node, upto, awaits_postgres), wanted, "node {node}");
     }
 }
 

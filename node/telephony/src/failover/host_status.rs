@@ -12,6 +12,7 @@ use strowger_core::state::command::Command;
 use strowger_platform::alarms::Severity;
 use strowger_platform::backup_status;
 use strowger_platform::disk::STORE_NEEDS;
+use strowger_platform::erasure_marks::AWAITS_POSTGRES;
 use strowger_platform::fault::code;
 use tokio::time::Instant;
 use tracing::debug;
@@ -73,8 +74,13 @@ pub async fn run(shared: Arc<Shared>) {
     let mut rest_read: Option<Instant> = None;
     loop {
         let disk = Arc::clone(&shared.disk);
-        let looked = tokio::task::spawn_blocking(move || disk.check()).await;
-        tell(&shared, looked.as_ref().copied().unwrap_or_default());
+        // Read before the flag file, which is created before the wipe.
+        let wiped = shared.cluster.wiped_index();
+        let looking = tokio::task::spawn_blocking(move || {
+            (disk.check(), disk.dir().join(AWAITS_POSTGRES).exists())
+        });
+        let (looked, awaits_postgres) = looking.await.unwrap_or((DiskStatus::default(), true));
+        tell(&shared, looked);
         if rest_read.is_none_or(|at| at.elapsed() >= REST_LOOK) {
             rest_read = Some(Instant::now());
             networks = strowger_platform::networks::networks();
@@ -89,9 +95,10 @@ pub async fn run(shared: Arc<Shared>) {
         let pinned = survivor.map(Survivability::pinned_addresses);
         let host = HostReport {
             networks: networks.clone(),
-            disk: looked.unwrap_or_default(),
+            disk: looked,
             backups: backups.clone(),
-            wiped: shared.cluster.wiped_index(),
+            wiped,
+            awaits_postgres,
             pinned: pinned.unwrap_or_default(),
         };
         let incarnation = shared.cluster.incarnation();

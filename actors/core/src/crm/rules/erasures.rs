@@ -596,7 +596,7 @@ impl State {
 
     /// Ends erasures that all nodes have confirmed. A node that was removed is not asked any more.
     pub(crate) fn confirm_erasures(&mut self, rows: &mut dyn Rows) {
-        if self.erasures.is_empty() {
+        if self.erasures.is_empty() || self.nodes.values().any(|node| node.host.awaits_postgres) {
             return;
         }
         let wiped = self.nodes.values().map(|node| node.host.wiped);

@@ -103,15 +103,17 @@ pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
     }
 }
 
-/// A node's purge includes PostgreSQL, so only nodes that have not purged yet count.
+/// A node's alarm counts until its purge, and its host report from then on.
 fn postgres_backlog(state: &State, row: &ErasureRow) -> Option<String> {
     let is_behind = row.confirmed_at.is_none()
-        && state
-            .nodes
-            .values()
-            .filter(|node| row.index == 0 || node.host.wiped < row.index)
-            .flat_map(|node| &node.conditions)
-            .any(|alarm| alarm.code == code::REPORTING_POSTGRES);
+        && state.nodes.values().any(|node| {
+            let has_alarm = node
+                .conditions
+                .iter()
+                .any(|alarm| alarm.code == code::REPORTING_POSTGRES);
+            node.host.awaits_postgres
+                || has_alarm && (row.index == 0 || node.host.wiped < row.index)
+        });
     let what = "PostgreSQL is unreachable or behind, and may still hold the person: see `strowger reporting status`";
     is_behind.then(|| what.to_owned())
 }
