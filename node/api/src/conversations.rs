@@ -16,7 +16,7 @@ pub struct Conversation {
     pub account: String,
     /// `in` or `out`.
     pub direction: String,
-    /// `deferred`, `waiting`, `offered`, `active` or `closed`.
+    /// `deferred`, `waiting`, `assigned`, `offered`, `active`, `pending`, `snoozed` or `closed`.
     pub state: String,
     /// The external party's address.
     pub address: String,
@@ -34,6 +34,18 @@ pub struct Conversation {
     pub waits_for: Option<String>,
     /// The agent who is offered it, handles it, or closed it.
     pub agent: Option<String>,
+    /// The agent who is responsible for it, whether signed in or not.
+    pub owner: Option<String>,
+    /// The end of its snooze.
+    pub snoozed_until: Option<String>,
+    /// Why it needs an agent again: `reply`, `bounce`, `snooze`, `timeout` or `assigned`.
+    pub reopened: Option<String>,
+    /// The conversation that has its messages.
+    pub merged_into: Option<String>,
+    /// Added to its score in the queue.
+    #[serde(default)]
+    #[schema(required)]
+    pub priority: i64,
     /// When the offer times out.
     pub offer_ends_at: Option<String>,
     /// The client.
@@ -58,13 +70,13 @@ pub struct Conversation {
     pub unanswered_at: Option<String>,
     /// When it was closed.
     pub closed_at: Option<String>,
-    /// `resolved`, `abandoned`, `idle`, `automatic` or `set_aside`.
+    /// `resolved`, `abandoned`, `idle`, `automatic`, `set_aside`, `spam` or `merged`.
     pub close_reason: Option<String>,
     /// Time in queues.
     pub wait_ms: u64,
     /// Time with agents.
     pub handle_ms: u64,
-    /// Time to the first reply by a person.
+    /// Time to the first reply by a person, without closed hours.
     pub first_response_ms: Option<u64>,
     /// The sequence number of its last message.
     pub messages: u32,
@@ -315,6 +327,27 @@ pub enum ConversationCommand {
         /// The agent.
         agent: Option<String>,
     },
+    /// Parks it until the other side writes. It keeps its owner and takes no capacity.
+    Pending,
+    /// The same, but it returns at a given time at the latest.
+    Snooze {
+        /// An RFC 3339 time, or a date and time in the site's time zone.
+        until: String,
+    },
+    /// Takes up a parked or closed conversation, or undoes `spam`. For a supervisor, it is routed.
+    Resume,
+    /// Makes an agent its owner, even if busy or signed out.
+    Assign {
+        /// The agent.
+        agent: String,
+    },
+    /// Moves its messages to another conversation of the same account and person.
+    Merge {
+        /// The conversation that remains.
+        into: String,
+    },
+    /// Closes it as spam.
+    Spam,
     /// Links a customer or a case.
     Link {
         /// The customer.
@@ -341,7 +374,43 @@ pub enum ConversationCommand {
     },
 }
 
-/// An agent's offered and active conversations.
+/// Commands for several conversations.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ConversationBulk {
+    /// Up to 100 commands, which are applied in order and independently.
+    pub items: Vec<ConversationBulkItem>,
+}
+
+impl ConversationBulk {
+    /// Each item is a commit, and all must fit into the request timeout.
+    pub const ITEMS_MAX: usize = 100;
+}
+
+/// One command of a bulk request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ConversationBulkItem {
+    /// The conversation.
+    pub id: String,
+    /// The operation.
+    pub command: ConversationCommand,
+}
+
+/// The result of one command of a bulk request.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ConversationBulkResult {
+    /// The conversation.
+    pub id: String,
+    /// Its new state, if the command succeeded.
+    pub state: Option<String>,
+    /// The error code, if it failed.
+    pub code: Option<String>,
+    /// The reason.
+    pub error: Option<String>,
+}
+
+/// An agent's conversations.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct AgentInbox {
     /// Changes with the content; pass it as `after` to wait for a change.
@@ -352,8 +421,12 @@ pub struct AgentInbox {
     pub capacity: BTreeMap<String, u64>,
     /// The accounts of the agent's queues.
     pub accounts: Vec<String>,
-    /// The conversations, oldest first.
+    /// The offered and active conversations, oldest first.
     pub interactions: Vec<Conversation>,
+    /// Up to 500 other open conversations that the agent owns: those that need work, then parked ones, newest first.
+    #[serde(default)]
+    #[schema(required)]
+    pub owned: Vec<Conversation>,
 }
 
 /// A set-aside, failed or unknown message.

@@ -81,10 +81,20 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
         "idle_s",
         "900",
         0..=YEAR_S,
-        "idle time before an answered conversation is closed; 0 = never",
+        "idle time before an answered conversation is closed, or an e-mail becomes pending; 0 = never",
         |account| &mut account.idle_ms,
     )
     .since(2),
+    AccountKey::seconds("pending_s", "604800", 1..=YEAR_S,
+        "time before a pending conversation is closed, or requeued if unanswered; 14 days by default",
+        |account| &mut account.pending_ms,
+    )
+    .since(3),
+    AccountKey::seconds("assign_s", "86400", 1..=YEAR_S,
+        "time that an assigned conversation waits for its owner; 3 days by default",
+        |account| &mut account.assign_ms,
+    )
+    .since(3),
     AccountKey::seconds(
         "reopen_s",
         "86400",

@@ -90,10 +90,12 @@ pub(super) fn waiting(state: &State, group: &Group, now: TimeMs) -> Vec<(TimeMs,
     let entry = |row: &ConversationRow| {
         let visit = row
             .queue_entry()
-            .filter(|_| row.queue == *queue && row.medium() == *medium)?;
+            .filter(|_| row.is_in_line() && row.queue == *queue && row.medium() == *medium)?;
         let spec = state.site(&group.tenant)?.accounts.get(&row.account);
         let target_ms = spec.map_or_else(|| AccountSpec::new(*medium).sl_ms, |spec| spec.sl_ms);
-        Some((visit.entered_at, now.since(visit.entered_at) <= target_ms))
+        // A revisit was not counted as offered, so the service level must not deduct it.
+        let is_undecided = !row.counts.is_revisit && now.since(visit.entered_at) <= target_ms;
+        Some((visit.entered_at, is_undecided))
     };
     state
         .conversations

@@ -9,6 +9,7 @@ use crate::ids::{
     QueueName,
 };
 use crate::limits;
+use crate::time::TimeMs;
 
 /// What becomes of an inbound message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -172,6 +173,18 @@ pub enum ConversationAction {
     Dismiss(u32),
     /// Deletes it with its messages and attachments.
     Delete,
+    /// Parks it until the other side writes.
+    Pending,
+    /// Parks it until this time, or until the other side writes.
+    Snooze(TimeMs),
+    /// Gives a parked or closed one to the acting agent, or else routes it.
+    Resume,
+    /// Makes this agent its owner, even if busy or signed out.
+    Assign(AgentId),
+    /// Moves its messages to this conversation, and closes it.
+    Merge(InteractionId),
+    /// Closes it as spam.
+    Spam,
 }
 
 /// A side of web chat whose connection affects routing.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{ConversationPhase, ConversationRow, Medium, OutboundMessage};
 use crate::acd::dispatch::Dispatch;
 use crate::acd::waiting_line::WaitingLine;
-use crate::ids::{AccountId, InteractionId, QueueName, TenantId};
+use crate::ids::{AccountId, AgentId, InteractionId, QueueName, TenantId};
 
 /// The indexes of open conversations.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -15,16 +15,23 @@ pub(crate) struct ConversationIndex {
     pub(crate) lines: BTreeMap<((TenantId, QueueName), Medium), WaitingLine>,
     /// Grouped by everything that their release depends on.
     pub(crate) deferred: BTreeMap<(TenantId, AccountId, QueueName), BTreeSet<InteractionId>>,
+    /// Without the parked ones.
     pub(crate) open: BTreeMap<(TenantId, AccountId), usize>,
+    pub(crate) parked: BTreeMap<(TenantId, AccountId), usize>,
+    pub(crate) owned: BTreeMap<(TenantId, AgentId), BTreeSet<InteractionId>>,
 }
 
 impl ConversationIndex {
     pub(crate) fn insert(&mut self, row: &ConversationRow) {
+        if let Some(owner) = row.owner_id() {
+            let key = (row.tenant.clone(), owner.clone());
+            self.owned.entry(key).or_default().insert(row.id);
+        }
         *self
-            .open
+            .counts_for(row)
             .entry((row.tenant.clone(), row.account.clone()))
             .or_default() += 1;
-        if let Some(visit) = row.queue_entry() {
+        if let Some(visit) = row.queue_entry().filter(|_| row.is_in_line()) {
             let line = self
                 .lines
                 .entry(((row.tenant.clone(), row.queue.clone()), row.medium()))
@@ -40,15 +47,25 @@ impl ConversationIndex {
     }
 
     pub(crate) fn remove(&mut self, row: &ConversationRow) {
+        if let Some(owner) = row.owner_id() {
+            shrink(
+                &mut self.owned,
+                &(row.tenant.clone(), owner.clone()),
+                |ids| {
+                    ids.remove(&row.id);
+                    ids.is_empty()
+                },
+            );
+        }
         shrink(
-            &mut self.open,
+            self.counts_for(row),
             &(row.tenant.clone(), row.account.clone()),
             |count| {
                 *count -= 1;
                 *count == 0
             },
         );
-        if let Some(visit) = row.queue_entry() {
+        if let Some(visit) = row.queue_entry().filter(|_| row.is_in_line()) {
             shrink(
                 &mut self.lines,
                 &((row.tenant.clone(), row.queue.clone()), row.medium()),
@@ -67,6 +84,13 @@ impl ConversationIndex {
             },
         );
     }
+
+    fn counts_for(&mut self, row: &ConversationRow) -> &mut BTreeMap<(TenantId, AccountId), usize> {
+        match row.is_parked() {
+            true => &mut self.parked,
+            false => &mut self.open,
+        }
+    }
 }
 
 /// Changes an entry, and removes it if `change` reports it empty.
@@ -83,6 +107,8 @@ pub(crate) struct PendingConversationWork {
     pub(crate) review: BTreeSet<InteractionId>,
     /// Messages from rules that have no access to stored rows.
     pub(crate) outbound: Vec<(TenantId, OutboundMessage)>,
+    /// Conversations in which a reply has failed.
+    pub(crate) bounced: BTreeSet<InteractionId>,
     /// Retention is due.
     pub(crate) prune: bool,
     /// Tenants whose customers are being indexed by e-mail address.

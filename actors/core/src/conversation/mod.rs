@@ -10,6 +10,7 @@ pub(crate) mod keys;
 mod mail_import;
 mod medium;
 mod message;
+mod ownership;
 pub mod read;
 pub mod reply_text;
 mod row;
@@ -27,6 +28,7 @@ pub use self::message::{
     Attachment, AttachmentFile, AttachmentRow, Message, MessageContent, MessageId, MessageSender,
     MessageStatus,
 };
+pub use self::ownership::{ConversationCounts, ConversationOwner, ReopenCause};
 pub use self::row::{
     AccountRow, CloseReason, ConversationParty, ConversationPhase, ConversationRow, Inbox,
     InboxSlot,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
-use super::Medium;
+use super::{ConversationCounts, ConversationOwner, Medium, ReopenCause};
 use crate::call::QueueEntry;
 use crate::crm::Direction;
 use crate::ids::{
@@ -43,6 +43,10 @@ named_enum! {
         Imported = "imported",
         /// Its message is unreadable.
         SetAside = "set_aside",
+        /// Marked as spam, by a person or a rule.
+        Spam = "spam",
+        /// Its messages have moved to another conversation.
+        Merged = "merged",
     }
 }
 
@@ -58,6 +62,10 @@ pub enum ConversationPhase {
     Active(TimeMs),
     /// Closed at this time.
     Closed(TimeMs, CloseReason),
+    /// Waiting for the other side, since this time.
+    Pending(TimeMs),
+    /// Snoozed until this time.
+    Snoozed(TimeMs),
 }
 
 /// A conversation, without its messages.
@@ -85,6 +93,24 @@ pub struct ConversationRow {
     pub agent: Option<AgentId>,
     /// Every agent who has accepted it.
     pub agents: BTreeSet<AgentId>,
+    /// The agent who last accepted it or was assigned it. A transfer to a queue clears it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub owner: Option<ConversationOwner>,
+    /// Why it needs an agent again, until it is answered, parked or closed.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub reopened: Option<ReopenCause>,
+    /// Added to the weight of the customer's tier in every queue.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub priority: i64,
+    /// The conversation that has its messages.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub merged_into: Option<InteractionId>,
+    /// The conversations that were merged into it, with their parties' addresses.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub merged: BTreeMap<InteractionId, String>,
+    /// What the statistics have counted.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub counts: ConversationCounts,
     /// The client of its first queue.
     pub client: Option<ClientName>,
     /// The customer, who may have been merged into another since.
@@ -190,8 +216,11 @@ impl ConversationRow {
     pub fn state(&self) -> &'static str {
         match &self.phase {
             ConversationPhase::Deferred => "deferred",
-            ConversationPhase::Waiting(visit) if visit.offers.is_empty() => "waiting",
-            ConversationPhase::Waiting(_) => "offered",
+            ConversationPhase::Waiting(visit) if !visit.offers.is_empty() => "offered",
+            ConversationPhase::Waiting(_) if self.is_assigned() => "assigned",
+            ConversationPhase::Waiting(_) => "waiting",
+            ConversationPhase::Pending(_) => "pending",
+            ConversationPhase::Snoozed(_) => "snoozed",
             ConversationPhase::Active(_) => "active",
             ConversationPhase::Closed(..) => "closed",
         }

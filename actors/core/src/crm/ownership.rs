@@ -57,7 +57,7 @@ pub fn own_emails(profile: &Profile) -> BTreeSet<String> {
     emails(&own)
 }
 
-fn third_parties(profile: &Profile) -> Vec<String> {
+pub(crate) fn third_parties(profile: &Profile) -> Vec<String> {
     (&emails(profile) - &own_emails(profile))
         .into_iter()
         .collect()

@@ -6,6 +6,15 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("AbandonMessage.waiting_since", 3),
     ("AccountRow.is_probing", 3),
     ("AccountRow.is_rewound", 3),
+    ("AccountSpec.assign_ms", 3),
+    ("AccountSpec.pending_ms", 3),
+    ("ConversationRow.counts", 3),
+    ("ConversationRow.merged", 3),
+    ("ConversationRow.merged_into", 3),
+    ("ConversationRow.owner", 3),
+    ("ConversationRow.priority", 3),
+    ("ConversationRow.reopened", 3),
+    ("HoursRow.closed", 3),
     ("AccountRow.mail_import", 3),
     ("EmailSpec.import_history", 3),
     ("EmailSpec.rules", 3),
@@ -235,6 +244,7 @@ variants! {
     }
     crate::conversation::ConversationAction as ConversationAction {
         2: Accept Decline Send Draft ToQueue ToAgent Link Close Leave Rate Retry Dismiss Delete;
+        3: Pending Snooze Resume Assign Merge Spam;
     }
     crate::conversation::ConversationChange as ConversationChange {
         2: Receive Start Act Sms Cursor Claim Settle Receipt Upload;
@@ -244,7 +254,10 @@ variants! {
     }
     crate::conversation::Participant as ChatParticipant { 3: Agent Visitor; }
     crate::conversation::Medium as Medium { 2: Chat Sms Connector Email Fax; }
-    crate::conversation::ConversationPhase as ConversationPhase { 2: Deferred Waiting Active Closed; }
+    crate::conversation::ConversationPhase as ConversationPhase {
+        2: Deferred Waiting Active Closed;
+        3: Pending Snoozed;
+    }
     crate::conversation::InboundRouting as Routing { 2: Queue Offline Store SetAside; 3: Spam History; }
     crate::conversation::SendResult as SendResult { 2: Sent Retry Failed Unknown; 3: Released; }
     crate::conversation::MessageSender as Sender { 2: Customer Agent Note Automatic; }

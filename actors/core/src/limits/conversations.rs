@@ -30,8 +30,20 @@ pub const UPLOAD_BYTES: usize = 128 << 10;
 pub const CHUNK_BYTES: usize = 16 << 10;
 /// Messages of a conversation. A further inbound message starts a new conversation.
 pub const CONVERSATION_MESSAGES: u32 = 5_000;
-/// Open conversations per account. Further ones are refused and stay at their source.
+/// Open conversations per account, without parked ones. Further ones are refused and stay at their source.
 pub const OPEN_CONVERSATIONS: usize = 10_000;
+/// Pending and snoozed conversations per account, each a row in memory. Beyond it, idle ones are closed instead.
+pub const PARKED_CONVERSATIONS: usize = 20_000;
+/// The default time that a conversation stays pending.
+pub const PENDING_MS: u64 = 14 * super::DAY_MS;
+/// The default time that an assignment waits for its agent. It spans a weekend.
+pub const ASSIGNMENT_MS: u64 = 3 * super::DAY_MS;
+/// The longest snooze.
+pub const SNOOZE_MS_MAX: u64 = 366 * super::DAY_MS;
+/// Messages that a merge moves. One log entry rewrites them all.
+pub const MERGED_MESSAGES: u32 = 200;
+/// Conversations that can be merged into one, whose row lists them.
+pub const MERGED_CONVERSATIONS: usize = 50;
 /// Unsent messages per account. Further ones are refused.
 pub const OUTBOX_MESSAGES: u64 = 100_000;
 /// Conversations or messages that one command routes, claims or expires. The rest follow in later commands.

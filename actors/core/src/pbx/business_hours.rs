@@ -94,6 +94,25 @@ pub struct HoursRow {
     pub noted: bool,
     /// When to look again.
     pub look_at: TimeMs,
+    /// How long they have been closed in total.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub closed: ClosedTime,
+}
+
+/// A running total of closed time. [`OpenTimes`] keeps neither past days nor overrides.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClosedTime {
+    /// The sum of the completed closures.
+    pub completed_ms: u64,
+    /// The start of the current one.
+    pub since: Option<TimeMs>,
+}
+
+impl ClosedTime {
+    /// The total, including the current closure.
+    pub fn total_at(self, now: TimeMs) -> u64 {
+        self.completed_ms + self.since.map_or(0, |since| now.since(since))
+    }
 }
 
 impl HoursRow {
@@ -197,6 +216,7 @@ mod tests {
             spoken,
             noted: false,
             look_at: TimeMs(0),
+            closed: ClosedTime::default(),
         };
         for (at, wanted) in [(50, 100), (150, 150), (200, 300)] {
             assert_eq!(row(None).next_open_at(TimeMs(at)), Some(TimeMs(wanted)));
@@ -249,6 +269,7 @@ mod tests {
             spoken: None,
             noted: false,
             look_at: TimeMs(0),
+            closed: ClosedTime::default(),
         };
         assert_eq!(row.next_check_at(TimeMs(0)), TimeMs(100));
         assert_eq!(row.next_check_at(TimeMs(400)), TimeMs(WEEK_MS));

@@ -41,8 +41,14 @@ pub struct AccountSpec {
     pub sl_ms: u64,
     /// A conversation is requeued if its agent leaves the customer unanswered for this long; 0 = never.
     pub reply_ms: u64,
-    /// An answered conversation is closed after this long without a message; 0 = never.
+    /// An answered conversation is closed or parked after this long without a message; 0 = never.
     pub idle_ms: u64,
+    /// How long a conversation stays pending, if not the default.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub pending_ms: Option<u64>,
+    /// How long an assignment waits for its agent, if not the default.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub assign_ms: Option<u64>,
     /// A reply reopens a closed conversation for this long.
     pub reopen_ms: u64,
     /// The survey question, sent when an agent closes a conversation.
@@ -72,6 +78,8 @@ impl AccountSpec {
             sl_ms: sl_s * 1_000,
             reply_ms: reply_s * 1_000,
             idle_ms: idle_s * 1_000,
+            pending_ms: None,
+            assign_ms: None,
             reopen_ms: reopen_s * 1_000,
             survey: None,
         }

@@ -169,5 +169,9 @@ fn identity(_: &Context<'_>, row: &ConversationRow) -> SubjectIdentity {
             false => identity.numbers.push(address.clone()),
         }
     }
+    let merged = row.merged.values().filter(|address| address.contains('@'));
+    identity
+        .emails
+        .extend(merged.map(|address| address.to_lowercase()));
     identity
 }

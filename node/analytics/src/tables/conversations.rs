@@ -30,14 +30,22 @@ contact_table! {
         local_date: Date = contact.local.date(),
         /// Its local hour.
         local_hour: Integer = contact.local.hour(),
-        /// `deferred`, `waiting`, `offered`, `active` or `closed`.
+        /// `deferred`, `waiting`, `assigned`, `offered`, `active`, `pending`, `snoozed` or `closed`.
         state: Text = row.state(),
-        /// `resolved`, `abandoned`, `idle`, `automatic` or `set_aside`.
+        /// `resolved`, `abandoned`, `idle`, `automatic`, `set_aside`, `spam` or `merged`.
         close_reason: Text = row.closed().map(|(_, reason)| reason.as_str()),
         /// The current or last queue.
         queue: Text = contact.attribution.queue(),
         /// The current or last agent.
         agent: Text = row.agent,
+        /// The agent who is responsible for it.
+        owner: Text = row.owner_id().cloned(),
+        /// The end of its snooze.
+        snoozed_until: Time = row.snoozed_until(),
+        /// The conversation that it was merged into. Exclude such rows to count each conversation once.
+        merged_into: Text = row.merged_into.map(|id| id.to_string()),
+        /// The priority that a rule gave it.
+        priority: Integer = row.priority,
         /// The customer.
         customer_id: Text as Customer = contact.customer,
         /// The original customer ID, if it was merged after the conversation closed.
@@ -53,10 +61,10 @@ contact_table! {
         /// The campaign that started it.
         campaign: Text = row.campaign,
         /// The number of messages, including notes and system messages.
-        messages: Integer = row.messages,
+        messages: Integer = row.stored_messages(),
         /// Completed time in queues.
         wait_s: Real = seconds(row.wait_ms),
-        /// The time to the first reply by a person.
+        /// The time to the first reply by a person, without closed hours.
         first_response_s: Real = row.first_response_ms.map(seconds),
         /// Completed time with agents.
         handle_s: Real = seconds(row.handle_ms),

@@ -233,6 +233,9 @@ impl State {
 
     fn shift_lasting(&mut self, rows: &mut dyn Rows, shift: TimeShift) {
         self.conversations.shift_times(shift);
+        for row in self.hours.iter_mut_if(|row| row.closed.since.is_some()) {
+            row.closed = shift.row(&row.closed);
+        }
         self.callbacks.shift_times(shift);
         self.outages.shift_times(shift);
         self.bans.shift_times(shift);

@@ -2,8 +2,9 @@
 
 use crate::conversation::keys::{self, AliasKind};
 use crate::conversation::{
-    CloseReason, ConversationAction as Action, ConversationChange as Change, ConversationReply,
-    ConversationRow, Medium, MessageContent, MessageId, MessageSender, MessageStatus, read,
+    CloseReason, ConversationAction as Action, ConversationChange as Change, ConversationPhase,
+    ConversationReply, ConversationRow, Medium, MessageContent, MessageId, MessageSender,
+    MessageStatus, ReopenCause, read,
 };
 use crate::crm::case::{CaseChange, NewCase, read_case};
 use crate::crm::customer::read_customer;
@@ -109,45 +110,10 @@ impl State {
         if let Some(known) = repeated(rows, &row, agent.as_ref(), &action) {
             return Ok(self.message_reply(known, true));
         }
-        check_actor(&row, agent.as_ref(), &action)?;
+        check_phase(&row, &action)?;
+        self.check_actor(&row, agent.as_ref(), &action)?;
         let is_saved = !matches!(action, Action::Delete);
-        match action {
-            Action::Accept => {
-                let agent = offered_agent(&row)?;
-                self.activate_conversation(rows, &mut row, agent);
-            }
-            Action::Decline => self.decline_conversation(&mut row)?,
-            Action::Send {
-                sender,
-                content,
-                dedup,
-            } => self.send_reply(rows, &mut row, (sender, content), dedup)?,
-            Action::Draft(content) => self.save_reply_draft(rows, &mut row, &content)?,
-            Action::ToQueue(queue) => self.transfer_conversation(rows, &mut row, queue)?,
-            Action::ToAgent(agent) => self.assign_conversation(rows, &mut row, agent)?,
-            Action::Link { customer, case } => {
-                self.link_conversation(rows, &mut row, customer, case)?
-            }
-            Action::Close { outcome, note } => {
-                self.resolve_conversation(rows, &mut row, (outcome, note), agent.is_some())?
-            }
-            Action::Leave => self.leave_conversation(rows, &mut row),
-            Action::Rate(score @ 1..=5) if row.survey_pending => {
-                self.score_conversation(rows, &mut row, score)
-            }
-            Action::Rate(_) => {
-                return Err(Rejection::Conflict(
-                    "a rating needs a pending survey and a score from 1 to 5".to_owned(),
-                ));
-            }
-            Action::Retry(seq) => self.resolve_problem(rows, &mut row, seq, true)?,
-            Action::Dismiss(seq) => self.resolve_problem(rows, &mut row, seq, false)?,
-            Action::Delete => {
-                self.remove_from_timeline(rows, &row);
-                self.delete_conversation(rows, &row);
-                self.conversation_event("interaction.deleted", &row, []);
-            }
-        }
+        self.apply_conversation_action(rows, &mut row, agent.as_ref(), action)?;
         let key = agent.map(|agent| (tenant, agent)).filter(|key| {
             self.agents
                 .get(key)
@@ -169,9 +135,93 @@ impl State {
         Ok(reply)
     }
 
+    fn apply_conversation_action(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &mut ConversationRow,
+        agent: Option<&AgentId>,
+        action: Action,
+    ) -> Result<(), Rejection> {
+        match action {
+            Action::Accept => {
+                let agent = offered_agent(row)?;
+                self.activate_conversation(rows, row, agent);
+            }
+            Action::Decline => self.decline_conversation(row)?,
+            Action::Send {
+                sender,
+                content,
+                dedup,
+            } => self.send_reply(rows, row, (sender, content), dedup)?,
+            Action::Draft(content) => self.save_reply_draft(rows, row, &content)?,
+            Action::ToQueue(queue) => self.transfer_conversation(rows, row, queue)?,
+            Action::ToAgent(agent) => self.assign_conversation(rows, row, agent)?,
+            Action::Link { customer, case } => self.link_conversation(rows, row, customer, case)?,
+            Action::Close { outcome, note } => {
+                self.resolve_conversation(rows, row, (outcome, note), agent)?
+            }
+            Action::Pending => self.park_conversation(row, None)?,
+            Action::Snooze(until) => self.park_conversation(row, Some(until))?,
+            Action::Resume => self.resume_conversation(rows, row, agent)?,
+            Action::Assign(to) if row.is_live_chat() => self.assign_conversation(rows, row, to)?,
+            Action::Assign(to) => self.assign_owner(rows, row, to)?,
+            Action::Merge(into) => self.merge_conversation(rows, row, into, agent)?,
+            Action::Spam => self.mark_spam(rows, row, agent),
+            Action::Leave => self.leave_conversation(rows, row),
+            Action::Rate(score @ 1..=5) if row.survey_pending => {
+                self.score_conversation(rows, row, score)
+            }
+            Action::Rate(_) => {
+                return Err(Rejection::Conflict(
+                    "a rating needs a pending survey and a score from 1 to 5".to_owned(),
+                ));
+            }
+            Action::Retry(seq) => self.resolve_problem(rows, row, seq, true)?,
+            Action::Dismiss(seq) => self.resolve_problem(rows, row, seq, false)?,
+            Action::Delete => {
+                self.remove_from_timeline(rows, row);
+                self.delete_conversation(rows, row);
+                self.conversation_event("interaction.deleted", row, []);
+            }
+        }
+        Ok(())
+    }
+
+    fn check_actor(
+        &self,
+        row: &ConversationRow,
+        agent: Option<&AgentId>,
+        action: &Action,
+    ) -> Result<(), Rejection> {
+        let Some(agent) = agent else { return Ok(()) };
+        let was_last = row.closed().is_some() && row.agent.as_ref() == Some(agent);
+        let is_owner = row.closed().is_none() && row.owner_id() == Some(agent);
+        let is_allowed = match action {
+            Action::Accept | Action::Decline => row.assignee() == Some(agent),
+            Action::Retry(_) | Action::Dismiss(_) => is_owner || row.agents.contains(agent),
+            Action::Close { .. } | Action::Resume | Action::Assign(_) if was_last => true,
+            Action::Spam => was_last || row.is_held_by(agent),
+            // The merge checks both conversations.
+            Action::Merge(_) => true,
+            // An autosave may arrive just after a close, transfer or sign-out.
+            Action::Draft(_) if self.has_level(3) && row.agent.as_ref() == Some(agent) => true,
+            Action::ToAgent(to) if was_last => to == agent,
+            _ => is_owner || row.is_active() && row.assignee() == Some(agent),
+        };
+        match is_allowed {
+            true => Ok(()),
+            false => Err(Rejection::Conflict(format!(
+                "agent {agent} is not handling {}, which is {}",
+                row.id,
+                row.state()
+            ))),
+        }
+    }
+
     fn decline_conversation(&mut self, row: &mut ConversationRow) -> Result<(), Rejection> {
         let agent = offered_agent(row)?;
-        self.count_conversation(row, Some(&agent), |tally| tally.record(Fact::Missed));
+        self.count_queue_fact(row, Some(&agent), Fact::Missed);
+        row.owner.take_if(|owner| owner.agent == agent);
         self.conversation_event(
             "interaction.missed",
             row,
@@ -210,15 +260,22 @@ impl State {
             }
             _ => {}
         }
-        let is_from_holder = sender
+        let holder = sender
             .author()
-            .is_some_and(|name| row.assignee().is_some_and(|agent| agent.as_str() == name));
+            .map(AgentId::from)
+            .filter(|agent| row.is_held_by(agent));
         let id = self.append_message(rows, row, sender, content)?.id;
         if let Some(key) = dedup {
             self.put_alias(rows, &reply_alias(row, &key), id);
         }
-        if is_from_holder {
+        if let Some(holder) = holder.filter(|_| !is_note || !self.has_level(3)) {
             self.discard_draft(rows, row);
+            if is_queued(row) && row.owner_id() == Some(&holder) {
+                self.take_up_conversation(rows, row, holder);
+                // The owner may be signed out.
+                self.batch.conversations.review.insert(row.id);
+            }
+            row.reopened = None;
         }
         Ok(())
     }
@@ -256,6 +313,14 @@ impl State {
         }
         let from = row.agent.clone().filter(|_| row.is_active());
         self.note_conversation_transfer(row, format!("queue:{queue}"));
+        (row.owner, row.reopened) = (None, None);
+        if let ConversationPhase::Waiting(visit) = &mut row.phase
+            && visit.queue == queue
+            && self.has_level(3)
+        {
+            visit.meant_until = None;
+            return Ok(());
+        }
         self.enqueue_conversation(rows, row, queue);
         if let Some(agent) = from {
             self.skip_agent(row, agent);
@@ -270,6 +335,10 @@ impl State {
         id: AgentId,
     ) -> Result<(), Rejection> {
         let key = (row.tenant.clone(), id.clone());
+        let can_wait = self.has_level(3) && !row.is_live_chat();
+        if can_wait && self.check_signed_in(&key).is_err() {
+            return self.assign_owner(rows, row, id);
+        }
         self.check_signed_in(&key)?;
         self.check_inbox_connected(&key, row)?;
         let capacity = self
@@ -281,13 +350,16 @@ impl State {
                 && (!row.is_blocking() || self.takes_conversations(agent))
         });
         if !is_available && row.assignee() != Some(&id) {
+            if can_wait {
+                return self.assign_owner(rows, row, id);
+            }
             return Err(Rejection::Conflict(format!(
                 "agent {id} is unavailable or has no free {} capacity",
                 row.medium().as_str()
             )));
         }
         self.note_conversation_transfer(row, format!("agent:{id}"));
-        self.activate_conversation(rows, row, id);
+        self.take_up_conversation(rows, row, id);
         Ok(())
     }
 
@@ -335,7 +407,7 @@ impl State {
         rows: &mut dyn Rows,
         row: &mut ConversationRow,
         (outcome, note): (Option<String>, String),
-        by_agent: bool,
+        agent: Option<&AgentId>,
     ) -> Result<(), Rejection> {
         check_text("the note", &note, limits::NOTE_BYTES)?;
         let site = self.site(&row.tenant).cloned().ok_or(Rejection::Stale)?;
@@ -346,7 +418,7 @@ impl State {
             .is_some_and(|spec| spec.outcome == OutcomeRule::Forced);
         if let Some(name) = &outcome {
             self.check_outcome_exists(&row.tenant, client, name)?;
-        } else if by_agent && is_forced && site.outcomes_for(client).next().is_some() {
+        } else if agent.is_some() && is_forced && site.outcomes_for(client).next().is_some() {
             return Err(Rejection::Conflict(format!(
                 "queue {} requires an outcome",
                 row.queue
@@ -361,6 +433,9 @@ impl State {
             .filter(|_| row.case.is_none())
         {
             self.open_conversation_case(rows, row, kind.clone())?;
+        }
+        if let Some(owner) = agent.filter(|_| is_queued(row)) {
+            self.take_up_conversation(rows, row, owner.clone());
         }
         if let Some(question) = self.survey_question(row) {
             row.survey_pending = self
@@ -382,7 +457,8 @@ impl State {
 
     /// Only a customer whom somebody has answered is asked, and only until they have rated.
     fn survey_question(&self, row: &ConversationRow) -> Option<String> {
-        let is_due = row.is_active()
+        let is_due = (row.is_active() || row.is_parked())
+            && row.reopened != Some(ReopenCause::Bounce)
             && row.first_response_ms.is_some()
             && row.score.is_none()
             && !row.survey_pending;
@@ -425,7 +501,7 @@ impl State {
     fn leave_conversation(&mut self, rows: &mut dyn Rows, row: &mut ConversationRow) {
         (row.customer_left, row.updated_at) = (true, self.meta.now);
         row.survey_pending |= self.survey_question(row).is_some();
-        if row.is_active() || row.offline {
+        if row.is_active() || row.offline || row.is_parked() {
             self.conversation_event("interaction.updated", row, []);
         } else {
             self.close_conversation(rows, row, CloseReason::Abandoned, None);
@@ -467,6 +543,9 @@ impl State {
         };
         if resend {
             self.check_outbox(row)?;
+            if matches!(message.sender, MessageSender::Agent(_)) {
+                self.settle_bounce(rows, row, seq);
+            }
         } else if retry && row.closed().is_some() {
             let queue = row.queue.clone();
             row.unanswered_since = Some(now);
@@ -504,8 +583,18 @@ fn repeated(
             return read::resolve_alias(rows, &reply_alias(row, dedup.as_ref()?));
         }
         Action::Accept => is_own && row.is_active(),
-        Action::ToAgent(to) => row.is_active() && row.agent.as_ref() == Some(to),
-        Action::ToQueue(to) => row.queue_entry().is_some() && row.queue == *to,
+        Action::Assign(to) if row.is_parked() => row.owner_id() == Some(to),
+        Action::ToAgent(to) | Action::Assign(to) => {
+            row.is_active() && row.agent.as_ref() == Some(to)
+                || row.is_assigned() && row.owner_id() == Some(to)
+        }
+        Action::ToQueue(to) => {
+            row.queue_entry().is_some() && row.queue == *to && row.owner.is_none()
+        }
+        Action::Snooze(until) => row.snoozed_until() == Some(*until),
+        Action::Resume => is_own && row.is_active() || agent.is_none() && is_queued(row),
+        Action::Merge(into) => row.merged_into == Some(*into),
+        Action::Spam => matches!(row.closed(), Some((_, CloseReason::Spam))),
         Action::Close { outcome, note } => {
             row.closed().is_some()
                 && (outcome.is_none() || *outcome == row.outcome)
@@ -521,11 +610,20 @@ fn repeated(
     })
 }
 
-fn check_actor(
-    row: &ConversationRow,
-    agent: Option<&AgentId>,
-    action: &Action,
-) -> Result<(), Rejection> {
+fn is_queued(row: &ConversationRow) -> bool {
+    matches!(
+        row.phase,
+        ConversationPhase::Deferred | ConversationPhase::Waiting(_)
+    )
+}
+
+fn check_phase(row: &ConversationRow, action: &Action) -> Result<(), Rejection> {
+    if let Some(target) = row.merged_into.filter(|_| *action != Action::Delete) {
+        return Err(Rejection::Conflict(format!(
+            "{} was merged into {target}; continue there",
+            row.id
+        )));
+    }
     if matches!(
         action,
         Action::Close {
@@ -540,23 +638,7 @@ fn check_actor(
             row.id
         )));
     }
-    let Some(agent) = agent else { return Ok(()) };
-    let was_last = row.closed().is_some() && row.agent.as_ref() == Some(agent);
-    let is_allowed = match action {
-        Action::Accept | Action::Decline => row.assignee() == Some(agent),
-        Action::Retry(_) | Action::Dismiss(_) => row.agents.contains(agent),
-        Action::Close { .. } if was_last => true,
-        Action::ToAgent(to) if was_last => to == agent,
-        _ => row.is_active() && row.assignee() == Some(agent),
-    };
-    match is_allowed {
-        true => Ok(()),
-        false => Err(Rejection::Conflict(format!(
-            "agent {agent} is not handling {}, which is {}",
-            row.id,
-            row.state()
-        ))),
-    }
+    Ok(())
 }
 
 fn offered_agent(row: &ConversationRow) -> Result<AgentId, Rejection> {

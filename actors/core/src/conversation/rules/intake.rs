@@ -118,9 +118,8 @@ impl State {
                 *known = given;
             }
         }
-        if opens {
-            let queue = row.queue.clone();
-            self.enqueue_conversation(rows, &mut row, queue);
+        if needs_agent {
+            self.route_inbound(rows, &mut row, is_new);
         }
         self.save_conversation(rows, row);
         Ok(self.message_reply(id, false))
@@ -152,17 +151,18 @@ impl State {
         new.conversation
             .into_iter()
             .chain(ids)
-            .filter_map(|id| self.load_conversation(rows, id))
+            .filter_map(|id| self.load_thread(rows, id))
             .find(|row| {
                 let window_ms = match survey_answer(row, &new.content) {
                     Some(_) => limits::SURVEY_ANSWER_MS,
                     None => self.conversation_settings(row).reopen_ms,
                 };
-                keys::alias(
+                (keys::alias(
                     AliasKind::Address,
                     (&row.tenant, &row.account, &row.party.address),
                     "",
                 ) == address
+                    || row.account == new.account && row.has_merged_address(&new.from.address))
                     && row
                         .closed()
                         .is_none_or(|(at, _)| self.meta.now.since(at) < window_ms)
@@ -265,6 +265,12 @@ impl State {
             queue,
             agent: None,
             agents: BTreeSet::new(),
+            owner: None,
+            reopened: None,
+            priority: 0,
+            merged_into: None,
+            merged: Default::default(),
+            counts: Default::default(),
             customer: None,
             tier: None,
             case: None,

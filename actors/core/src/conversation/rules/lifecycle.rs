@@ -1,16 +1,19 @@
 //! The transitions of a conversation: queued, accepted, closed; with their statistics and the timeline entry.
 
-use super::save::stats_subjects;
 use crate::acd::survey::{SATISFIED, SCORE};
 use crate::call::{Disposition, QueueEntry};
 use crate::conversation::read::customers_at;
-use crate::conversation::{CloseReason, ConversationPhase, ConversationRow, Medium};
+use crate::conversation::{
+    CloseReason, ConversationOwner, ConversationPhase, ConversationRow, Medium, ReopenCause,
+};
 use crate::crm::customer::read_customer;
 use crate::crm::{Channel, Customer, Interaction, keys};
 use crate::ids::{AgentId, QueueName};
+use crate::limits;
 use crate::operations::event::Value;
 use crate::ports::{Rows, Table};
 use crate::quality::Contact;
+use crate::security::tenure::NameKind;
 use crate::site::Target;
 use crate::state::State;
 use crate::statistics::tally::Fact;
@@ -39,10 +42,7 @@ impl State {
     /// The queue that a conversation can enter now: its own, or the account's if its own was removed.
     pub(crate) fn admitting_queue(&self, row: &ConversationRow) -> Option<QueueName> {
         // Business hours gate new work, not transfers.
-        let is_new = matches!(
-            row.phase,
-            ConversationPhase::Deferred | ConversationPhase::Closed(..)
-        );
+        let is_new = is_new_work(row) && !awaits_owner(row);
         let site = self
             .site(&row.tenant)
             .filter(|_| !is_new || self.account_is_open(&row.tenant, &row.account))?;
@@ -61,8 +61,10 @@ impl State {
         queue: QueueName,
     ) {
         self.end_conversation_phase(row, Fact::Overflowed);
-        let (now, is_reopened) = (self.meta.now, row.closed().is_some());
-        let is_new = is_reopened || row.phase == ConversationPhase::Deferred;
+        self.drop_departed_owner(row);
+        let now = self.meta.now;
+        // An owner would never get to a conversation that stands behind the queue's backlog.
+        let is_reopened = row.closed().is_some() && row.owner.is_none();
         (row.queue, row.survey_pending) = (queue, false);
         row.queues.insert(row.queue.clone());
         let (Some(queue), Some(site)) =
@@ -81,47 +83,81 @@ impl State {
             (row.id.0, row.started_at)
         };
         let spec = site.queues.get(&queue);
-        let own_agent_ms = site
-            .tier_spec(row.tier.as_deref())
-            .and_then(|tier| tier.own_agent_ms);
-        let sticky_ms = own_agent_ms
-            .or(spec.map(|spec| spec.sticky_ms))
-            .unwrap_or(0);
-        let (preferred, sticky_ms) = match &row.agent {
-            Some(agent) => (
-                Some(agent),
-                sticky_ms.max(self.conversation_settings(row).accept_ms),
-            ),
-            None => (
-                customer.as_ref().and_then(Customer::preferred_agent),
-                sticky_ms,
-            ),
-        };
-        let is_working = |agent: &&AgentId| {
-            self.conversation_pool(row)
-                .is_some_and(|pool| pool.working.contains(*agent))
-        };
-        let preferred = preferred
-            .filter(|_| is_new && sticky_ms > 0)
-            .filter(is_working)
-            .cloned();
+        let (preferred, sticky_ms) = self
+            .conversation_reservation(row, customer.as_ref())
+            .unzip();
         row.phase = ConversationPhase::Waiting(Box::new(QueueEntry {
             priority: row
                 .tier
                 .as_ref()
                 .and_then(|tier| site.tiers.get(tier))
                 .copied()
-                .unwrap_or(0),
+                .unwrap_or(0)
+                .saturating_add(row.priority),
             step: spec.map_or(0, |spec| spec.step_at(0)),
-            meant_until: preferred.as_ref().map(|_| now.plus(sticky_ms)),
+            meant_until: sticky_ms.map(|ms| now.plus(ms)),
             preferred,
             ..QueueEntry::new(queue, order, now, since)
         }));
-        self.count_conversation(row, None, |tally| tally.record(Fact::Entered));
+        self.count_queue_entry(row);
         self.conversation_event("interaction.queued", row, []);
         if let Some(queue) = self.conversation_overflow(row, true) {
             self.enqueue_conversation(rows, row, queue);
         }
+    }
+
+    /// The agent for whom a conversation is reserved as it enters its queue, and for how many ms.
+    fn conversation_reservation(
+        &self,
+        row: &ConversationRow,
+        customer: Option<&Customer>,
+    ) -> Option<(AgentId, u64)> {
+        let (site, settings) = (self.site(&row.tenant)?, self.conversation_settings(row));
+        if awaits_owner(row) {
+            let hold_ms = settings.assign_ms.unwrap_or(limits::ASSIGNMENT_MS);
+            return Some((row.owner_id()?.clone(), hold_ms));
+        }
+        let sticky_ms = site
+            .tier_spec(row.tier.as_deref())
+            .and_then(|tier| tier.own_agent_ms)
+            .or(site.queues.get(&row.queue).map(|spec| spec.sticky_ms))
+            .unwrap_or(0);
+        let tenures = self.tenures(&row.tenant);
+        let last = row
+            .agent
+            .as_ref()
+            .filter(|agent| tenures.has_custody_of(NameKind::Agent, agent.as_str(), row.id.0));
+        let (agent, sticky_ms) = match row.owner_id().or(last) {
+            Some(agent) => (agent, sticky_ms.max(settings.accept_ms)),
+            None => (customer?.preferred_agent()?, sticky_ms),
+        };
+        let is_working = self.conversation_pool(row)?.working.contains(agent);
+        (is_new_work(row) && sticky_ms > 0 && is_working).then(|| (agent.clone(), sticky_ms))
+    }
+
+    /// An agent as the owner of a conversation; `None` if it can have none, or the agent was removed.
+    pub(crate) fn ownership_for(
+        &self,
+        row: &ConversationRow,
+        agent: &AgentId,
+    ) -> Option<ConversationOwner> {
+        let exists = self.site(&row.tenant)?.agents.contains_key(agent);
+        (exists && self.has_level(3) && !row.is_live_chat()).then(|| ConversationOwner {
+            agent: agent.clone(),
+            custody: self
+                .tenures(&row.tenant)
+                .custody_of(NameKind::Agent, agent.as_str()),
+        })
+    }
+
+    /// Clears an owner who was removed, replaced, or moved to another client. True if it did.
+    pub(crate) fn drop_departed_owner(&self, row: &mut ConversationRow) -> bool {
+        let current = row
+            .owner_id()
+            .and_then(|agent| self.ownership_for(row, agent));
+        row.owner
+            .take_if(|owner| Some(&*owner) != current.as_ref())
+            .is_some()
     }
 
     /// The queue that a waiting conversation overflows to. Other targets take only calls, and no queue is entered twice.
@@ -130,7 +166,9 @@ impl State {
         row: &ConversationRow,
         is_entering: bool,
     ) -> Option<QueueName> {
-        let visit = row.queue_entry().filter(|visit| visit.offers.is_empty())?;
+        let visit = row
+            .queue_entry()
+            .filter(|visit| visit.offers.is_empty() && !row.is_assigned())?;
         let queue = (row.tenant.clone(), row.queue.clone());
         let rules = &self.queue_spec(&queue)?.treatment;
         let unstaffed = rules
@@ -163,21 +201,20 @@ impl State {
         row: &mut ConversationRow,
         agent: AgentId,
     ) {
+        self.backfill_counts(row);
         if let Some(visit) = row.queue_entry() {
-            let wait_ms = self.meta.now.since(visit.entered_at);
-            let fact = Fact::Answered {
-                wait_ms,
-                in_target: wait_ms <= self.conversation_settings(row).sl_ms,
-            };
-            self.count_conversation(row, Some(&agent), |tally| tally.record(fact));
-            row.wait_ms += wait_ms;
+            row.wait_ms += self.meta.now.since(visit.entered_at);
+            self.count_queue_fact(row, Some(&agent), self.answered_now(row));
         }
+        let is_return = row.counts.is_accepted && row.agents.contains(&agent);
         self.end_handling(row);
         if let Some(agent) = self.agents.get_mut(&(row.tenant.clone(), agent.clone())) {
-            agent.inbox.accepted += 1;
+            agent.inbox.accepted += u64::from(!is_return);
         }
         self.identify_party(rows, row);
         row.agents.insert(agent.clone());
+        row.owner = self.ownership_for(row, &agent);
+        row.counts.is_accepted = self.has_level(3);
         (row.agent, row.phase, row.updated_at) = (
             Some(agent),
             ConversationPhase::Active(self.meta.now),
@@ -186,11 +223,23 @@ impl State {
         self.conversation_event("interaction.accepted", row, []);
     }
 
+    /// The departure of a waiting conversation that somebody takes up.
+    pub(crate) fn answered_now(&self, row: &ConversationRow) -> Fact {
+        let wait_ms = row
+            .queue_entry()
+            .map_or(0, |visit| self.meta.now.since(visit.entered_at));
+        Fact::Answered {
+            wait_ms,
+            in_target: wait_ms <= self.conversation_settings(row).sl_ms,
+        }
+    }
+
     /// Counts the time in a queue, which ends as `departure`, or with an agent.
-    fn end_conversation_phase(&mut self, row: &mut ConversationRow, departure: Fact) {
+    pub(crate) fn end_conversation_phase(&mut self, row: &mut ConversationRow, departure: Fact) {
+        self.backfill_counts(row);
         if let Some(visit) = row.queue_entry() {
             row.wait_ms += self.meta.now.since(visit.entered_at);
-            self.count_conversation(row, None, |tally| tally.record(departure));
+            self.count_queue_fact(row, None, departure);
         }
         self.end_handling(row);
     }
@@ -230,24 +279,34 @@ impl State {
             .map_or(0, |spec| spec.short_abandon_ms);
         // Spam that a supervisor closes in the queue does not count against the service level.
         let short = reason != CloseReason::Abandoned || wait_ms < short_ms;
-        self.end_conversation_phase(row, Fact::Abandoned { in_target, short });
-        let agent = row.agent.clone().filter(|_| row.is_active());
-        if agent.is_some() {
-            self.count_conversation(row, agent.as_ref(), |tally| tally.handled += 1);
+        let departure = match reason == CloseReason::Merged {
+            true => self.answered_now(row),
+            false => Fact::Abandoned { in_target, short },
+        };
+        self.end_conversation_phase(row, departure);
+        self.count_closing(row, reason, outcome.as_deref());
+        if reason == CloseReason::Automatic && row.owner.is_none() {
+            row.owner = row
+                .agent
+                .as_ref()
+                .and_then(|agent| self.ownership_for(row, agent));
         }
-        if let Some(name) = &outcome {
-            for subject in stats_subjects(row, agent.as_ref()) {
-                self.count_outcome_now((row.tenant.clone(), subject), name);
-            }
-        }
+        row.reopened = None;
         row.outcome = outcome.or(row.outcome.take());
         (row.phase, row.unanswered_since) = (ConversationPhase::Closed(now, reason), None);
-        self.discard_draft(rows, row);
-        self.batch
-            .reviews
-            .finished
-            .insert(Contact::Conversation(row.id));
-        self.write_timeline(rows, row);
+        if !self.has_level(3) {
+            self.discard_draft(rows, row);
+        }
+        if matches!(reason, CloseReason::Spam | CloseReason::Merged) {
+            row.survey_pending = false;
+            self.remove_from_timeline(rows, row);
+        } else {
+            self.batch
+                .reviews
+                .finished
+                .insert(Contact::Conversation(row.id));
+            self.write_timeline(rows, row);
+        }
         let fields = [
             ("reason", Value::from(reason.as_str())),
             ("outcome", row.outcome.clone().into()),
@@ -314,6 +373,7 @@ impl State {
                 CloseReason::Abandoned => Disposition::Abandoned,
                 CloseReason::Automatic => Disposition::SelfService,
                 CloseReason::SetAside => Disposition::Failed,
+                CloseReason::Spam | CloseReason::Merged => return,
             },
             wait_ms: row.wait_ms,
             talk_ms: row.handle_ms,
@@ -352,4 +412,13 @@ impl State {
             self.mark_customer_dirty(&row.tenant, customer);
         }
     }
+}
+
+/// False for a transfer, which comes from a queue or an agent.
+fn is_new_work(row: &ConversationRow) -> bool {
+    row.queue_entry().is_none() && !row.is_active()
+}
+
+fn awaits_owner(row: &ConversationRow) -> bool {
+    row.reopened == Some(ReopenCause::Assigned) && row.owner.is_some()
 }

@@ -2,13 +2,17 @@
 //! everything that follows from it. It refuses before its first side effect.
 
 mod actions;
+mod assignment;
 mod attachments;
+mod counters;
 mod email_index;
 mod intake;
 mod lanes;
 mod lifecycle;
+mod merge;
 mod outbox;
 mod outbox_order;
+mod parking;
 mod presence;
 mod retention;
 mod routing;

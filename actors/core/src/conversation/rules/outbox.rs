@@ -60,10 +60,11 @@ impl State {
             && let Some(since) = row.unanswered_since.take()
             && row.first_response_ms.is_none()
         {
-            row.first_response_ms = Some(now.since(since));
+            let response_ms = self.first_response_time(row, since);
+            row.first_response_ms = Some(response_ms);
             self.count_conversation(row, agent.as_ref(), |tally| {
                 tally.first_responses += 1;
-                tally.first_response_ms += now.since(since);
+                tally.first_response_ms += response_ms;
             });
         }
         (row.messages, row.updated_at) = (row.messages + 1, now);
@@ -141,6 +142,9 @@ impl State {
                 ("status", message.status.as_str().into()),
             ];
             self.conversation_event("interaction.delivery", row, fields);
+            if message.status == MessageStatus::Failed {
+                self.note_failed_message(row, &message.sender);
+            }
             self.update_task_delivery(rows, row, &message);
             if was_pending {
                 self.release_successor(rows, row, &message);

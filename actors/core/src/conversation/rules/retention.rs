@@ -26,6 +26,14 @@ impl State {
                     seq,
                 },
             ) else {
+                if row.merged_into.is_some() {
+                    let moved = MessageId {
+                        conversation: id,
+                        seq,
+                    };
+                    self.writer(rows)
+                        .delete(Table::ConversationMessage, &keys::message_key(moved));
+                }
                 continue;
             };
             self.index_message(rows, row, &message, false);
@@ -64,7 +72,12 @@ impl State {
                 in_target: false,
                 short: true,
             };
-            self.count_conversation(row, None, |tally| tally.record(fact));
+            self.count_queue_fact(row, None, fact);
+        }
+        for merged in row.merged.keys() {
+            if let Some(stub) = read::closed_conversation(rows, *merged) {
+                self.delete_conversation(rows, &stub);
+            }
         }
         self.replace_conversation(rows, id, None);
         // An erasure also has to wipe the former versions of rows that are already gone.
@@ -78,6 +91,11 @@ impl State {
     pub(crate) fn erase_conversation(&mut self, rows: &mut dyn Rows, row: &ConversationRow) {
         if let Some(case) = read::anonymous_case(&*rows, row) {
             self.remove_case(rows, &case);
+        }
+        for merged in row.merged.keys() {
+            if let Some(stub) = read::closed_conversation(rows, *merged) {
+                self.erase_conversation(rows, &stub);
+            }
         }
         self.delete_conversation(rows, row);
     }

@@ -11,7 +11,7 @@ use crate::acd::explanation::{Exclusion, RoutingExplanation};
 use crate::acd::rules::offer::OfferSubject;
 use crate::acd::rules::queues::priority_factors;
 use crate::call::{Offer, SkippedAgent};
-use crate::conversation::{CloseReason, ConversationPhase, ConversationRow, Medium};
+use crate::conversation::{CloseReason, ConversationPhase, ConversationRow, Medium, ReopenCause};
 use crate::ids::{AgentId, InteractionId, LegId};
 use crate::limits;
 use crate::operations::event::Value;
@@ -34,12 +34,17 @@ struct Match {
 impl State {
     /// Applies timeouts, and changes of agents and the site. True if a conversation was reviewed.
     pub(crate) fn review_conversations(&mut self, rows: &mut dyn Rows) -> bool {
+        self.reopen_bounced(rows);
         let ids = take(&mut self.batch.conversations.review);
         for id in &ids {
             let Some(mut row) = self.conversations.get(id).cloned() else {
                 continue;
             };
             row.due.take_if(|due| *due <= self.meta.now);
+            let is_orphaned = self.drop_departed_owner(&mut row);
+            if row.is_parked() {
+                self.review_parked(rows, &mut row, is_orphaned);
+            }
             self.review_active(rows, &mut row);
             self.review_waiting(rows, &mut row);
             let is_sooner = self
@@ -67,7 +72,15 @@ impl State {
             .conversation_deadline(row)
             .is_some_and(|due| due <= self.meta.now);
         let queue = row.queue.clone();
-        if row.awaiting_reply_since().is_none() && (is_due || !is_present && row.customer_left) {
+        let is_answered = row.awaiting_reply_since().is_none();
+        let can_park = self.has_level(3) && !row.is_live_chat() && !row.customer_left;
+        if is_due || !is_present {
+            row.reopened
+                .take_if(|cause| *cause == ReopenCause::Assigned);
+        }
+        if is_answered && can_park && (is_due || !is_present) {
+            self.release_answered(rows, row, is_due);
+        } else if is_answered && (is_due || !is_present && row.customer_left) {
             self.close_conversation(rows, row, CloseReason::Idle, None);
         } else if !is_present {
             self.enqueue_conversation(rows, row, queue);
@@ -92,7 +105,11 @@ impl State {
             self.conversation_pool(row)
                 .is_some_and(|pool| pool.working.contains(agent))
         };
-        let is_kept = visit.preferred.as_ref().is_some_and(is_working);
+        let is_kept = match row.is_assigned() {
+            true => row.owner.is_some(),
+            false => visit.preferred.as_ref().is_some_and(is_working),
+        };
+        let was_assigned = row.is_assigned();
         // An offer to an agent who has become unavailable is withdrawn without penalty.
         let offer = visit.offers.first().cloned().filter(|offer| {
             self.agents
@@ -109,8 +126,11 @@ impl State {
                 passed.until.take_if(|until| *until <= now);
             }
         }
+        if was_assigned && !row.is_assigned() {
+            row.reopened = None;
+        }
         if let Some(Offer { agent, .. }) = offer.filter(|offer| offer.until <= now) {
-            self.count_conversation(row, Some(&agent), |tally| tally.record(Fact::Missed));
+            self.count_queue_fact(row, Some(&agent), Fact::Missed);
             self.count_timeout(row, &agent, "timeout");
             self.skip_agent(row, agent);
         }
@@ -135,6 +155,11 @@ impl State {
     pub(crate) fn skip_agent(&self, row: &mut ConversationRow, agent: AgentId) {
         if let ConversationPhase::Waiting(visit) = &mut row.phase {
             visit.offers.clear();
+            if self.has_level(3) {
+                visit.meant_until = None;
+                row.reopened
+                    .take_if(|cause| *cause == ReopenCause::Assigned);
+            }
             visit.passed_over.retain(|passed| passed.agent != agent);
             visit.passed_over.push(SkippedAgent {
                 agent,
@@ -277,15 +302,16 @@ impl State {
             (settings.accept_ms, settings.auto_accept)
         };
         if let ConversationPhase::Waiting(visit) = &mut row.phase {
-            visit.meant_until = None;
+            // An assignment outlasts an offer that a call interrupts.
+            if row.reopened != Some(ReopenCause::Assigned) {
+                visit.meant_until = None;
+            }
             visit.offers.push(Offer {
                 agent: found.agent.clone(),
                 until: now.plus(accept_ms),
             });
         }
-        self.count_conversation(&row, Some(&found.agent), |tally| {
-            tally.record(Fact::Offered)
-        });
+        self.count_queue_fact(&row, Some(&found.agent), Fact::Offered);
         self.conversation_event("interaction.offered", &row, []);
         if auto_accept {
             self.activate_conversation(rows, &mut row, found.agent);
@@ -366,6 +392,7 @@ impl State {
                 );
             }
         }
+        self.reopen_bounced(rows);
         for tenant in take(&mut self.batch.conversations.backfill) {
             self.backfill_emails(rows, tenant);
         }

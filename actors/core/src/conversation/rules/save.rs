@@ -7,6 +7,7 @@ use crate::conversation::{
     WakeTopic,
 };
 use crate::ids::{AccountId, AgentId, InteractionId, TenantId};
+use crate::limits;
 use crate::operations::event::Value;
 use crate::ports::{Rows, Table};
 use crate::state::{Deadline, State, Wake};
@@ -28,6 +29,7 @@ impl State {
 
     pub(crate) fn save_conversation(&mut self, rows: &mut dyn Rows, mut row: ConversationRow) {
         row.revision += 1;
+        self.set_closed_baseline(&mut row);
         // A deadline that moves later stays, and is renewed when it fires. So most messages write no timer.
         let pending = row.due.filter(|due| *due > self.meta.now);
         row.due = self
@@ -77,6 +79,10 @@ impl State {
                 self.set_inbox_slot(row, agent, holders[1] == Some(agent));
             }
         }
+        for owner in old.iter().chain(&new).filter_map(ConversationRow::owner_id) {
+            let topic = WakeTopic::Inbox(owner.clone());
+            self.batch.wakes.push(Wake::Conversation(topic));
+        }
         self.batch
             .wakes
             .push(Wake::Conversation(WakeTopic::Conversation(id)));
@@ -92,6 +98,22 @@ impl State {
         } else {
             self.conversation_index.insert(&row);
             self.conversations.insert(row);
+        }
+    }
+
+    fn set_closed_baseline(&self, row: &mut ConversationRow) {
+        if row.unanswered_since.is_none() || row.first_response_ms.is_some() {
+            row.counts.closed_baseline = None;
+        } else if row.counts.closed_baseline.is_none() && self.has_level(3) {
+            row.counts.closed_baseline = self
+                .account_spec(&row.tenant, &row.account)
+                .and_then(|spec| self.hours.get(&(row.tenant.clone(), spec.hours.clone()?)))
+                .map(|hours| {
+                    (
+                        hours.times.name.clone(),
+                        hours.closed.total_at(self.meta.now),
+                    )
+                });
         }
     }
 
@@ -124,6 +146,15 @@ impl State {
     pub(crate) fn conversation_deadline(&self, row: &ConversationRow) -> Option<TimeMs> {
         match &row.phase {
             ConversationPhase::Deferred | ConversationPhase::Closed(..) => None,
+            ConversationPhase::Snoozed(until) => Some(*until),
+            ConversationPhase::Pending(since) => {
+                let timeout = self.conversation_settings(row).pending_ms;
+                Some(
+                    row.updated_at
+                        .max(*since)
+                        .plus(timeout.unwrap_or(limits::PENDING_MS)),
+                )
+            }
             ConversationPhase::Active(accepted) => {
                 let settings = self.conversation_settings(row);
                 let (from, timeout) = match row.awaiting_reply_since() {
@@ -203,7 +234,13 @@ impl State {
         row: &ConversationRow,
         more: impl IntoIterator<Item = (&'static str, Value)>,
     ) {
-        let agent = row.assignee().or(row.closed().and(row.agent.as_ref()));
+        let owner = row
+            .owner_id()
+            .filter(|_| row.is_parked() || row.is_assigned());
+        let agent = row
+            .assignee()
+            .or(owner)
+            .or(row.closed().and(row.agent.as_ref()));
         let fields = [
             ("channel", Value::from(row.medium().as_str())),
             ("account", row.account.as_str().into()),

@@ -5,7 +5,7 @@
 
 use crate::ids::{HoursName, TenantId};
 use crate::limits;
-use crate::pbx::business_hours::{HoursRow, OpenTimes, Override};
+use crate::pbx::business_hours::{ClosedTime, HoursRow, OpenTimes, Override};
 use crate::site::Site;
 use crate::state::command::{Rejection, Reply};
 use crate::state::{Deadline, State, TenantKey};
@@ -45,6 +45,7 @@ impl State {
                 spoken,
                 noted,
                 look_at: TimeMs(0),
+                closed: before.map(|row| row.closed).unwrap_or_default(),
             };
             self.hours.insert(row);
         }
@@ -65,6 +66,7 @@ impl State {
         }
         let due = self.hours.iter().filter(|(_, row)| row.look_at <= now);
         let due: Vec<TenantKey<HoursName>> = due.map(|(key, _)| key.clone()).collect();
+        let counts_closures = self.has_level(3);
         for key in due {
             let Some(row) = self.hours.get_mut(&key) else {
                 continue;
@@ -72,6 +74,12 @@ impl State {
             let open = row.is_open(now);
             let turned = open != row.noted;
             row.noted = open;
+            if counts_closures {
+                row.closed = ClosedTime {
+                    completed_ms: row.closed.total_at(now),
+                    since: (!open).then_some(now),
+                };
+            }
             row.look_at = row.next_check_at(now);
             let look_at = row.look_at;
             self.set_deadline(look_at, Deadline::Hours(key.0.clone(), key.1.clone()));

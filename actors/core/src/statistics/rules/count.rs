@@ -123,17 +123,30 @@ impl State {
         }
     }
 
-    /// Counts an outcome in the current quarter.
-    pub(crate) fn count_outcome_now(&mut self, subject: TenantKey<Subject>, name: &str) {
-        if let Some(share) = self.stored_share(&subject, QueueOwners::current_share) {
-            self.count_outcome_now(share, name);
-        }
+    /// A subject, after the current client's share of it.
+    pub(crate) fn with_current_share(&self, subject: TenantKey<Subject>) -> Vec<Subject> {
+        let share = self.stored_share(&subject, QueueOwners::current_share);
+        share
+            .into_iter()
+            .chain([subject])
+            .map(|key| key.1)
+            .collect()
+    }
+
+    /// Changes the count of an outcome in the quarter of `at`.
+    pub(crate) fn count_outcome_at(
+        &mut self,
+        subject: TenantKey<Subject>,
+        at: TimeMs,
+        name: &str,
+        change: i64,
+    ) {
         let changes = self
             .intervals
             .outcomes
-            .entry((subject, quarter_of(self.meta.now)))
+            .entry((subject, quarter_of(at)))
             .or_default();
-        *changes.entry(name.to_owned()).or_default() += 1;
+        *changes.entry(name.to_owned()).or_default() += change;
     }
 
     /// The live figures of a subject, to be changed.

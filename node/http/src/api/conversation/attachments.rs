@@ -35,10 +35,7 @@ pub async fn attach(
     body: Body,
 ) -> Result<Json<api::MessageAttachment>, ApiError> {
     let row = reader.find::<ConversationRow>(&id)?;
-    if reader
-        .agent()
-        .is_some_and(|agent| row.assignee() != Some(&agent))
-    {
+    if reader.agent().is_some_and(|agent| !row.is_held_by(&agent)) {
         return Err(reader.forbid(&format!("is not handling {id}")));
     }
     store(&reader, Some(row.id), file, body).await

@@ -15,11 +15,7 @@ pub async fn show(
         .parse()
         .ok()
         .and_then(|id| reader.get::<ConversationRow>(&id));
-    let row = row.filter(|row| {
-        reader
-            .agent()
-            .is_none_or(|agent| row.assignee() == Some(&agent))
-    });
+    let row = row.filter(|row| reader.agent().is_none_or(|agent| row.is_held_by(&agent)));
     let row = row.ok_or_else(|| ApiError::not_found(format!("open conversation {id}")))?;
     reader.screen_pop(row).await.map(Json)
 }

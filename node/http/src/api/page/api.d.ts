@@ -5,6 +5,7 @@ export type AgentInbox = {
   away: boolean;
   capacity: Record<string, number>;
   interactions: Array<Conversation>;
+  owned: Array<Conversation>;
   version: string;
 };
 
@@ -104,16 +105,21 @@ export type Conversation = {
   first_response_ms: number | null;
   handle_ms: number;
   id: string;
+  merged_into: string | null;
   messages: number;
   name: string;
   note: string;
   offer_ends_at: string | null;
   outcome: string | null;
+  owner: string | null;
   position: number | null;
   presence: ChatPresence | null;
+  priority: number;
   queue: string;
+  reopened: string | null;
   revision: number;
   score: number | null;
+  snoozed_until: string | null;
   started_at: string;
   state: string;
   subject: string;

@@ -13,7 +13,7 @@ impl AccessScope {
         // An open conversation may be older than the queue or agent that has it now.
         let is_current = match self {
             Self::Agent(own, _) => {
-                row.assignee() == Some(own)
+                row.is_held_by(own)
                     && (self.can_work_for(row.client.as_ref())
                         || self.sees_name_at(NameKind::Agent, own.as_str(), row.id.0))
             }

@@ -33,9 +33,16 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
         claimed: Some(row.party.claimed.clone()).filter(|claimed| !claimed.is_empty()),
         subject: row.subject.clone(),
         queue: row.queue.to_string(),
-        position: state.conversation_position(row),
+        position: state
+            .conversation_position(row)
+            .filter(|_| !row.is_assigned()),
         waits_for: text(state.conversation_wait_reason(row)),
         agent: text(row.assignee().or(closed.and(row.agent.as_ref()))),
+        owner: text(row.owner_id()),
+        snoozed_until: row.snoozed_until().map(TimeMs::rfc3339),
+        reopened: row.reopened.map(|cause| cause.as_str().to_owned()),
+        merged_into: text(row.merged_into),
+        priority: row.priority,
         offer_ends_at: visit
             .and_then(|visit| visit.offers.first())
             .map(|offer| offer.until.rfc3339()),
@@ -54,7 +61,7 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
         wait_ms: row.wait_ms + visit.map_or(0, |visit| now.since(visit.entered_at)),
         handle_ms: row.handle_ms + active_ms,
         first_response_ms: row.first_response_ms,
-        messages: row.messages,
+        messages: row.stored_messages(),
         outcome: row.outcome.clone(),
         note: row.note.clone(),
         score: row.score,
@@ -128,10 +135,14 @@ pub fn routing_summary(one: &api::Conversation) -> String {
         Some("nobody_at_work") => "no agent is at work on this channel",
         _ => "all agents are busy or at capacity",
     };
+    let owner = one.owner.as_deref().unwrap_or("nobody");
     let state = match (one.state.as_str(), &one.close_reason) {
         (_, Some(reason)) => {
             format!("was closed ({reason}) after a wait of {wait_s} s, handled by {agent}")
         }
+        ("pending", _) => format!("is pending, owned by {owner}"),
+        ("snoozed", _) => format!("is snoozed, owned by {owner}"),
+        ("assigned", _) => format!("is assigned to {owner}, who is busy or signed out"),
         ("deferred", _) => format!("is deferred: {reason}"),
         ("waiting", _) => format!("has waited {wait_s} s in {queue}: {reason}"),
         ("offered", _) => format!("is offered to {agent} after {wait_s} s in {queue}"),

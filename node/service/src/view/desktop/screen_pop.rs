@@ -136,7 +136,7 @@ fn pop_url(
         "number" if address.starts_with('+') => Some(mask.redact_text(address).into_owned()),
         "call" => Some(row.id.to_string()),
         "queue" => Some(row.queue.to_string()),
-        "agent" => row.assignee().map(ToString::to_string),
+        "agent" => row.assignee().or(row.owner_id()).map(ToString::to_string),
         "customer" => site.external_id(crm, customer?).map(str::to_owned),
         _ => None,
     }))

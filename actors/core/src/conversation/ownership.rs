@@ -1,0 +1,115 @@
+//! What a conversation carries from one agent session to the next: its owner, and what the statistics have counted.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
+
+use super::{ConversationPhase, ConversationRow, Medium};
+use crate::ids::{AgentId, HoursName, QueueName};
+use crate::statistics::tally::Subject;
+use crate::time::TimeMs;
+
+/// The agent who is responsible for a conversation, whether signed in or not.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConversationOwner {
+    /// The agent.
+    pub agent: AgentId,
+    /// The custody of that ID, so that a successor inherits nothing.
+    pub custody: u64,
+}
+
+named_enum! {
+    /// Why a conversation needs an agent again.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum ReopenCause {
+        /// An inbound message.
+        Reply = "reply",
+        /// A reply was rejected or has bounced.
+        Bounce = "bounce",
+        /// Its snooze has ended.
+        Snooze = "snooze",
+        /// It cannot stay pending, and is unanswered or has a draft.
+        Timeout = "timeout",
+        /// It was assigned to its owner.
+        Assigned = "assigned",
+    }
+}
+
+/// What the statistics have counted of a conversation, from feature level 3.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConversationCounts {
+    /// The queues in which it counts as offered.
+    pub queues: BTreeSet<QueueName>,
+    /// Its latest queue entry was a return to one of them.
+    pub is_revisit: bool,
+    /// An agent has accepted it.
+    pub is_accepted: bool,
+    /// It counts as handled.
+    pub is_handled: bool,
+    /// The interval and subjects that count its outcome. Not a `TimeMs`, because intervals ignore clock steps.
+    pub outcome: Option<(u64, Vec<Subject>)>,
+    /// The account's business hours, and their total closed time when the first response became due.
+    pub closed_baseline: Option<(HoursName, u64)>,
+}
+
+impl ConversationRow {
+    /// Its owner's ID.
+    pub fn owner_id(&self) -> Option<&AgentId> {
+        self.owner.as_ref().map(|owner| &owner.agent)
+    }
+
+    /// True for the assignee, and for the owner of an open conversation.
+    pub fn is_held_by(&self, agent: &AgentId) -> bool {
+        self.assignee() == Some(agent) || self.closed().is_none() && self.owner_id() == Some(agent)
+    }
+
+    /// True if a visitor waits at the other end, so it has no owner and cannot be parked.
+    pub fn is_live_chat(&self) -> bool {
+        self.medium() == Medium::Chat && !self.offline
+    }
+
+    /// True while it is pending or snoozed.
+    pub fn is_parked(&self) -> bool {
+        matches!(
+            self.phase,
+            ConversationPhase::Pending(_) | ConversationPhase::Snoozed(_)
+        )
+    }
+
+    /// The end of its snooze.
+    pub fn snoozed_until(&self) -> Option<TimeMs> {
+        let ConversationPhase::Snoozed(until) = self.phase else {
+            return None;
+        };
+        Some(until)
+    }
+
+    /// True while it is reserved for an owner who may be busy or signed out.
+    pub fn is_assigned(&self) -> bool {
+        self.reopened == Some(ReopenCause::Assigned)
+            && self
+                .queue_entry()
+                .is_some_and(|visit| visit.meant_until.is_some())
+    }
+
+    /// True if it adds to its queue's length. A handover between agents does not.
+    pub fn is_in_line(&self) -> bool {
+        self.queue_entry().is_some() && !(self.counts.is_revisit && self.is_assigned())
+    }
+
+    /// The number of its messages, which is 0 once a merge has moved them.
+    pub fn stored_messages(&self) -> u32 {
+        self.merged_into.map_or(self.messages, |_| 0)
+    }
+
+    /// True if a conversation with this e-mail address was merged into it.
+    pub fn has_merged_address(&self, address: &str) -> bool {
+        self.medium() == Medium::Email
+            && address.contains('@')
+            && self
+                .merged
+                .values()
+                .any(|own| own.eq_ignore_ascii_case(address))
+    }
+}
