@@ -4,7 +4,9 @@
 //! When its node dies, a page goes on with another one. So its security policy names the addresses of
 //! all nodes, and [`cors`] lets the pages of one node ask another.
 
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::IpAddr;
+use std::sync::LazyLock;
 
 use axum::Json;
 use axum::extract::{Path, Request};
@@ -107,6 +109,16 @@ static LIBRARIES: &[StaticAsset] = files![
     "vendor/preact.js"
 ];
 
+/// A path prefix below `/page/` that changes with the files, so that browsers may cache them. Pages with a softphone
+/// use it: over a slow link, revalidating each module would make a reload outlast the call's RTP timeout.
+static VERSION: LazyLock<String> = LazyLock::new(|| {
+    let mut hasher = DefaultHasher::new();
+    for file in FILES.iter().chain(LIBRARIES) {
+        file.text.hash(&mut hasher);
+    }
+    format!("v-{:x}/", hasher.finish())
+});
+
 impl StaticAsset {
     fn kind(&self) -> &'static str {
         match self.name.rsplit('.').next() {
@@ -147,6 +159,15 @@ pub async fn serve_asset(
 }
 
 fn answer(context: &NodeContext, asked: &HeaderMap, name: &str) -> Response {
+    let caching = match name.starts_with(VERSION.as_str()) {
+        true => "max-age=31536000, immutable",
+        false => "no-cache",
+    };
+    // During an upgrade, a page may ask for another build's version.
+    let versioned = name
+        .strip_prefix("v-")
+        .and_then(|rest| rest.split_once('/'));
+    let name = versioned.map_or(name, |(_, name)| name);
     let mut files = FILES.iter().chain(LIBRARIES);
     let Some(file) = files.find(|file| file.name == name) else {
         return ApiError::not_found(format!("file {name}")).into_response();
@@ -159,14 +180,17 @@ fn answer(context: &NodeContext, asked: &HeaderMap, name: &str) -> Response {
     let opener = HeaderName::from_static("cross-origin-opener-policy");
     let headers = [
         (header::CONTENT_TYPE, file.kind()),
-        // A newer program of this node has other files.
-        (header::CACHE_CONTROL, "no-cache"),
+        (header::CACHE_CONTROL, caching),
         (header::CONTENT_SECURITY_POLICY, policy.as_str()),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (header::REFERRER_POLICY, "no-referrer"),
         // Pages that open this one get no hold of it.
         (opener, "same-origin-allow-popups"),
     ];
+    if matches!(name, "agent.html" | "portal.html") {
+        let page = file.text.replace("/page/", &format!("/page/{}", *VERSION));
+        return (headers, page).into_response();
+    }
     (headers, file.text).into_response()
 }
 
