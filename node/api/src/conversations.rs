@@ -84,6 +84,8 @@ pub struct Conversation {
     pub outcome: Option<String>,
     /// The closing note.
     pub note: String,
+    /// The answers to the agent script, as one string.
+    pub script: Option<String>,
     /// The survey score, 1 to 5.
     pub score: Option<u8>,
     /// Rises with every change, including those of its messages.
@@ -354,6 +356,13 @@ pub enum ConversationCommand {
         customer: Option<String>,
         /// The case.
         case: Option<String>,
+    },
+    /// Replaces the answers to an agent script.
+    Script {
+        /// The script's name.
+        script: String,
+        /// The chosen labels, from the first step on.
+        answers: Vec<String>,
     },
     /// Closes it.
     Close {

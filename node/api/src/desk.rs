@@ -314,6 +314,8 @@ pub struct DeskCandidate {
 pub struct DeskContact {
     /// Start time.
     pub at: String,
+    /// The id of the timeline entry, and of its conversation on a text channel.
+    pub id: String,
     /// Queue.
     pub queue: Option<String>,
     /// Agent who handled the call.
@@ -436,6 +438,8 @@ pub struct DeskUnanswered {
 pub struct DeskToday {
     /// Queue calls answered.
     pub calls: u64,
+    /// Conversations accepted on text channels.
+    pub conversations: u64,
     /// Outbound calls placed.
     pub outbound: u64,
     /// Talk time.

@@ -68,6 +68,10 @@ pub struct DeskInteraction {
     pub client: Option<super::DeskClient>,
     /// The queue's screen pop URL.
     pub pop: Option<String>,
+    /// The queue's agent script.
+    pub script: Option<super::DeskScript>,
+    /// The answers chosen so far.
+    pub script_answers: Vec<String>,
     /// The case types.
     pub case_kinds: Vec<super::Kind>,
     /// The outcomes, as `/`-separated paths.

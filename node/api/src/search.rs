@@ -45,6 +45,10 @@ pub struct SearchHit {
     pub agent: Option<String>,
     /// Its customer's id.
     pub customer: Option<String>,
+    /// A conversation's channel.
+    pub channel: Option<String>,
+    /// A conversation's subject.
+    pub subject: Option<String>,
     /// Plain text around the first term, or the summary of a call.
     pub snippet: String,
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use strowger_api::{BoardChannel, BoardService, CallStats};
+use strowger_core::acd::agent::AgentRow;
 use strowger_core::conversation::{ConversationRow, Medium};
 use strowger_core::ids::{QueueName, TenantId};
 use strowger_core::limits::SL_PERCENT;
@@ -20,6 +21,23 @@ use crate::visibility::Visibility;
 /// The queue or agent in a name such as `chat:sales`.
 pub fn owner(name: &str) -> &str {
     name.split_once(':').map_or("", |(_, owner)| owner)
+}
+
+/// The sum of an agent's channels.
+pub fn source_of_agent(state: &State, agent: &AgentRow, now: TimeMs) -> StatsSource {
+    let mut source = super::source_of_agent(state, agent, now);
+    let subjects = Medium::ALL.map(|medium| Subject::ChannelAgent(medium, agent.id.clone()));
+    source.running.clear();
+    source.group.parts = subjects
+        .into_iter()
+        .filter(|subject| {
+            state
+                .figures
+                .contains_key(&(agent.tenant.clone(), subject.clone()))
+        })
+        .map(|subject| (subject, false))
+        .collect();
+    source
 }
 
 /// Every channel that has counters or an account.

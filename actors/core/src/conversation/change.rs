@@ -156,6 +156,8 @@ pub enum ConversationAction {
         /// The case.
         case: Option<CaseId>,
     },
+    /// Replaces the answers to the named agent script; none deletes them.
+    Script(String, Vec<String>),
     /// Closes it.
     Close {
         /// The outcome.
@@ -276,7 +278,9 @@ impl ConversationChange {
         match self {
             Self::Act { action, .. } => !matches!(
                 action,
-                ConversationAction::Send { .. } | ConversationAction::Draft(_)
+                ConversationAction::Send { .. }
+                    | ConversationAction::Draft(_)
+                    | ConversationAction::Script(..)
             ),
             other => matches!(other, Self::Start(_)),
         }

@@ -8,6 +8,7 @@ use strowger_types::named_enum;
 use super::{ConversationCounts, ConversationOwner, Medium, ReopenCause};
 use crate::call::QueueEntry;
 use crate::crm::Direction;
+use crate::desktop::notes::AgentScriptPath;
 use crate::ids::{
     AccountId, AgentId, CallId, CampaignName, CaseId, ClientName, CustomerId, InteractionId,
     QueueName, TenantId,
@@ -153,6 +154,9 @@ pub struct ConversationRow {
     pub outcome: Option<String>,
     /// The closing note.
     pub note: String,
+    /// The answers to the agent script. The next agent continues from them.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub script: Option<Box<AgentScriptPath>>,
     /// The survey question was sent and is unanswered.
     pub survey_pending: bool,
     /// The survey question was sent, so it is not sent again.

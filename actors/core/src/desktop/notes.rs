@@ -87,6 +87,13 @@ pub struct AgentScriptPath {
     pub at: TimeMs,
 }
 
+impl AgentScriptPath {
+    /// The path as text, such as `order: new customer → by post`.
+    pub fn text(&self) -> String {
+        format!("{}: {}", self.guide, self.answers.join(" → "))
+    }
+}
+
 named_enum! {
     /// The result of a question for secret digits in a talk.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -260,7 +267,7 @@ impl WrapUpSummary {
     /// All ways through scripts as one text, such as `order: new customer → by post`; empty if there are none.
     pub fn joined_script_paths(&self) -> String {
         let ways = self.guides.iter();
-        let ways = ways.map(|one| format!("{}: {}", one.guide, one.answers.join(" → ")));
+        let ways = ways.map(AgentScriptPath::text);
         ways.collect::<Vec<_>>().join("; ")
     }
 

@@ -15,6 +15,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("ConversationRow.priority", 3),
     ("ConversationRow.reopened", 3),
     ("HoursRow.closed", 3),
+    ("ConversationRow.script", 3),
     ("AccountRow.mail_import", 3),
     ("EmailSpec.import_history", 3),
     ("EmailSpec.rules", 3),
@@ -245,6 +246,7 @@ variants! {
     crate::conversation::ConversationAction as ConversationAction {
         2: Accept Decline Send Draft ToQueue ToAgent Link Close Leave Rate Retry Dismiss Delete;
         3: Pending Snooze Resume Assign Merge Spam;
+        3: Script;
     }
     crate::conversation::ConversationChange as ConversationChange {
         2: Receive Start Act Sms Cursor Claim Settle Receipt Upload;

@@ -135,6 +135,9 @@ pub struct Filter {
     /// Filter by e-mail address or E.164 number
     #[arg(long)]
     address: Option<String>,
+    /// Only other conversations with this one's customer or address
+    #[arg(long, value_name = "ID")]
+    related: Option<String>,
     /// Start below this interaction
     #[arg(long, value_name = "ID")]
     before: Option<String>,
@@ -268,6 +271,7 @@ fn list(session: &Session, filter: &Filter) -> Result<String, Failure> {
             ("customer", filter.customer.clone()),
             ("case", filter.case.clone()),
             ("address", filter.address.clone()),
+            ("related", filter.related.clone()),
             ("before", last_id(&items).or_else(|| filter.before.clone())),
             ("limit", Some(PAGE.to_string())),
         ];

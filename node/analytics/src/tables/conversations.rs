@@ -56,6 +56,8 @@ contact_table! {
         subject: Text as Content = row.subject,
         /// The last outcome.
         outcome: Text = row.outcome,
+        /// The answers to the agent script.
+        script: Text as Content = row.script.as_ref().map(|path| path.text()),
         /// The linked case.
         case_id: Text = row.case,
         /// The campaign that started it.

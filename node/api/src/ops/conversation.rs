@@ -7,6 +7,8 @@ use crate::*;
 
 operations! {
     /// Lists conversations, newest first.
+    ///
+    /// Agents get their own. With `customer`, `address` or `related` they get those of their queues, which is audited.
     interaction_list(): GET "/v1/interactions" query(ConversationQuery) -> [Conversation],
         "interaction list" [Queues, Queues, Own], Standard, errors [400];
     /// Returns an open or closed conversation.
@@ -83,6 +85,8 @@ pub struct ConversationQuery {
     pub case: Option<String>,
     /// The external party's address; a number as E.164.
     pub address: Option<String>,
+    /// A conversation id: lists the others with the same customer or address, within its client.
+    pub related: Option<String>,
     /// The last id of the previous page.
     pub before: Option<String>,
     /// The page size.

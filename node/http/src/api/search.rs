@@ -29,6 +29,7 @@ pub async fn search(
     reader: Reader,
     Query(query): Query<FullTextQuery>,
 ) -> Result<Json<SearchPage>, ApiError> {
+    let reader = reader.with_queue_history();
     let request = validate(&reader, query).await?;
     if request.kinds.contains(&SearchKind::Transcript) && reader.may_search(SearchKind::Transcript)
     {
@@ -41,7 +42,15 @@ pub async fn search(
         let _permit = permit;
         reader.search(request)
     });
-    page.await?.map(Json)
+    let page = page.await??;
+    let ids: Vec<&str> = page
+        .hits
+        .iter()
+        .filter(|hit| hit.kind == SearchKind::Conversation)
+        .map(|hit| hit.id.as_str())
+        .collect();
+    reader.audit_history(&ids).await?;
+    Ok(Json(page))
 }
 
 async fn validate(reader: &Reader, query: FullTextQuery) -> Result<SearchRequest, ApiError> {

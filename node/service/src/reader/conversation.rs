@@ -18,7 +18,7 @@ use super::Reader;
 use super::rules::{DiskRow, MemoryRow};
 use crate::commit::{outcome_unknown, wait_stored};
 use crate::error::ApiError;
-use crate::search::{candidates, scope_query};
+use crate::search::candidates;
 use crate::{conversation, view};
 
 /// The longest long poll or search, below the request timeout.
@@ -135,8 +135,7 @@ impl Reader {
         closed: Option<Query>,
         is_selected: impl Fn(&ConversationRow) -> bool,
     ) -> Result<Vec<api::Conversation>, ApiError> {
-        let is_wanted =
-            |row: &ConversationRow| self.scope.sees_conversation(row) && is_selected(row);
+        let is_wanted = |row: &ConversationRow| self.reads_conversation(row) && is_selected(row);
         let mut found: Vec<ConversationRow> = {
             let state = self.state();
             state
@@ -152,7 +151,10 @@ impl Reader {
         let (enough, deadline) = (found.len() + limit, Instant::now() + TIMEOUT);
         let (index, query) = (
             self.index(),
-            Query::all([closed.unwrap_or(Query::Nothing), scope_query(&self.scope)]),
+            Query::all([
+                closed.unwrap_or(Query::Nothing),
+                self.conversation_scope_query(),
+            ]),
         );
         for id in candidates(
             self.rows(),

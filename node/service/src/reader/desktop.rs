@@ -129,6 +129,21 @@ impl Reader {
         })
     }
 
+    /// Restores the phone numbers in script answers, which the principal may have seen masked.
+    pub fn unmask_answers(&self, script: &str, answers: Vec<String>) -> Vec<String> {
+        let site = self.site().ok().filter(|_| !self.mask.shows_numbers());
+        let spec = site
+            .as_ref()
+            .and_then(|site| site.workplace.guides.get(script));
+        let unmask = |answer: String| {
+            let steps = spec.into_iter().flat_map(|spec| &spec.steps);
+            let mut labels = steps.flat_map(|step| &step.choices).map(|one| &one.label);
+            let label = labels.find(|label| self.mask.redact_text(label) == answer);
+            label.cloned().unwrap_or(answer)
+        };
+        answers.into_iter().map(unmask).collect()
+    }
+
     /// A page of the FAQ entries that match a question, or of all for an empty one.
     pub async fn faq(
         &self,

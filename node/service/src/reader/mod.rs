@@ -14,6 +14,7 @@ mod extract;
 mod outbound;
 mod portal;
 mod quality;
+mod queue_history;
 mod recipients;
 mod recording;
 mod rows;
@@ -42,7 +43,7 @@ use crate::NodeContext;
 use crate::commit::audit_request;
 use crate::crm::customers::propose;
 use crate::error::ApiError;
-use crate::security::access_scope::{CaseScope, ScopedResource};
+use crate::security::access_scope::{AccessScope, CaseScope, ScopedResource};
 use crate::security::principal::Principal;
 
 pub use self::extract::{ApiState, Bypass, Unscoped};
@@ -57,6 +58,8 @@ pub struct Reader {
     rows: Arc<dyn RowsRead + Send + Sync>,
     /// Computed once per request, because it visits every agent.
     cases: Arc<OnceLock<CaseScope>>,
+    /// See [`Self::with_queue_history`].
+    served: Option<AccessScope>,
 }
 
 impl Deref for Reader {
@@ -84,6 +87,7 @@ impl Reader {
             bearer: Arc::new(Principal::current()?),
             rows: context.cluster.rows(),
             cases: Arc::default(),
+            served: None,
             context,
         })
     }

@@ -135,7 +135,7 @@ stored! {
     CdrRow: calls::CDR, VisibilityRule::If(|to, row| to.scope.sees_cdr(row));
     MessageContent: conversations::CONVERSATION_DRAFT, VisibilityRule::Parent;
     ConversationRow: conversations::CLOSED_CONVERSATION,
-        VisibilityRule::If(|to, row| to.scope.sees_conversation(row));
+        VisibilityRule::If(Reader::reads_conversation);
     Customer: crm::CUSTOMER, VisibilityRule::If(|to, row| to.sees(ScopedResource::Customer(row.profile.id.as_str())));
     Interaction: crm::INTERACTION, VisibilityRule::Parent;
     Message: conversations::CONVERSATION_MESSAGE, VisibilityRule::Parent, mask_message;

@@ -254,9 +254,9 @@ impl Search<'_> {
         Query::all(self.request.terms.iter().map(in_zones))
     }
 
-    fn attribution_query(&self) -> Query {
+    fn attribution_query(&self, scope: Query) -> Query {
         Query::all([
-            scope_query(&self.reader.scope),
+            scope,
             Query::filter(Field::Queue, self.request.queue.as_ref()),
             Query::filter(Field::Agent, self.request.agent.as_ref()),
         ])
@@ -299,6 +299,8 @@ impl Search<'_> {
             queue: queues.first().map(ToString::to_string),
             agent: agents.first().map(ToString::to_string),
             customer: customer.map(|id| id.to_string()),
+            channel: None,
+            subject: None,
             snippet: String::new(),
         })
     }
@@ -358,7 +360,10 @@ impl Search<'_> {
             });
             Query::any(notes.into_iter().chain(fields))
         });
-        let query = Query::all(terms.chain([self.attribution_query(), self.customer_query()]));
+        let query = Query::all(terms.chain([
+            self.attribution_query(reader.scope_query()),
+            self.customer_query(),
+        ]));
         Some(self.source(Collection::Calls, query, before, move |id| {
             let row = CDR.read(reader.rows(), &id.to_be_bytes())?;
             Some((
@@ -433,7 +438,7 @@ impl Search<'_> {
         zones.extend(reader.mask.shows_numbers().then_some(Zone::Address));
         let query = Query::all([
             self.text_query(&zones),
-            self.attribution_query(),
+            self.attribution_query(reader.conversation_scope_query()),
             self.customer_query(),
         ]);
         Some(
@@ -449,12 +454,14 @@ impl Search<'_> {
 
     fn conversation(&self, row: &ConversationRow) -> Option<SearchHit> {
         let (reader, party) = (self.reader, &row.party);
-        let hit = self.attributed(
+        let mut hit = self.attributed(
             SearchKind::Conversation,
             row.id.to_string(),
             row.attribution(),
             row.customer.as_ref(),
         )?;
+        hit.channel = Some(row.medium().as_str().to_owned());
+        hit.subject = Some(row.subject.clone());
         let mut texts = conversation_texts(reader.rows(), row);
         texts.extend(reader.sees_names().then(|| party.name.clone()));
         let is_shown = |address: &&String| {
@@ -515,7 +522,7 @@ impl Search<'_> {
         let transcribed = Query::one_of(Field::State, ["pending", "done", "failed"]);
         let query = Query::all([
             self.text_query(&[Zone::Text]),
-            self.attribution_query(),
+            self.attribution_query(reader.scope_query()),
             transcribed,
         ]);
         Some(

@@ -167,6 +167,7 @@ impl State {
             Action::Assign(to) => self.assign_owner(rows, row, to)?,
             Action::Merge(into) => self.merge_conversation(rows, row, into, agent)?,
             Action::Spam => self.mark_spam(rows, row, agent),
+            Action::Script(name, answers) => self.answer_script(row, name, answers)?,
             Action::Leave => self.leave_conversation(rows, row),
             Action::Rate(score @ 1..=5) if row.survey_pending => {
                 self.score_conversation(rows, row, score)

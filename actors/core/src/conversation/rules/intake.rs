@@ -290,6 +290,7 @@ impl State {
             attachment_bytes: 0,
             outcome: None,
             note: String::new(),
+            script: None,
             survey_pending: false,
             survey_sent: false,
             score: None,

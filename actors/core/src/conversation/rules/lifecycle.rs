@@ -385,7 +385,7 @@ impl State {
             outcome: row.outcome.clone(),
             note: row.note.clone(),
             offer: None,
-            guides: String::new(),
+            guides: row.script.iter().map(|path| path.text()).collect(),
             message: None,
             campaign: row.campaign.clone(),
         };

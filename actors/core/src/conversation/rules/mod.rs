@@ -17,6 +17,7 @@ mod presence;
 mod retention;
 mod routing;
 mod save;
+mod script;
 mod sms;
 mod sms_consent;
 mod sms_policy;

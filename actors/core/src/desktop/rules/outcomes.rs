@@ -276,7 +276,7 @@ impl State {
 
     /// The name under which the present writer is noted: the token's, or that of the agent who has
     /// dialled a code.
-    fn writer_name(&self, agent: Option<&AgentId>) -> String {
+    pub(crate) fn writer_name(&self, agent: Option<&AgentId>) -> String {
         let author = self.batch.author.clone();
         author.unwrap_or_else(|| agent.map(ToString::to_string).unwrap_or_default())
     }
@@ -593,22 +593,7 @@ impl State {
         (guide, answers): (String, Vec<String>),
     ) -> Result<(), Rejection> {
         self.check_can_annotate(tenant, (id, agent.as_ref()))?;
-        if answers.len() > limits::GUIDE_ANSWERS {
-            let (given, most) = (answers.len(), limits::GUIDE_ANSWERS);
-            let why =
-                format!("{given} answers in a script, and {most} are kept: leave out the last");
-            return Err(Rejection::Conflict(why));
-        }
-        let spec = self
-            .site(tenant)
-            .filter(|site| site.can_use_script(client, &guide));
-        let spec = spec.and_then(|site| site.workplace.guides.get(&guide));
-        let spec =
-            spec.ok_or_else(|| Rejection::NotFound(format!("script \"{guide}\" in the site")))?;
-        if !spec.is_valid_path(&answers) {
-            let why = format!("the script \"{guide}\" has no way with these answers");
-            return Err(Rejection::Conflict(why));
-        }
+        self.check_script_path(tenant, client, &guide, &answers)?;
         let live = self.calls.get(&id);
         // The trail has the first answer, and not each further one.
         self.batch.is_continued =
@@ -621,6 +606,33 @@ impl State {
             at: self.meta.now,
         };
         self.write_about(id, SummaryEntry::Guide(way));
+        Ok(())
+    }
+
+    /// Checks that a client may use the script, and that the answers are a path through it.
+    pub(crate) fn check_script_path(
+        &self,
+        tenant: &TenantId,
+        client: Option<&ClientName>,
+        guide: &str,
+        answers: &[String],
+    ) -> Result<(), Rejection> {
+        if answers.len() > limits::GUIDE_ANSWERS {
+            let (given, most) = (answers.len(), limits::GUIDE_ANSWERS);
+            let why =
+                format!("{given} answers in a script, and {most} are kept: leave out the last");
+            return Err(Rejection::Conflict(why));
+        }
+        let spec = self
+            .site(tenant)
+            .filter(|site| site.can_use_script(client, guide));
+        let spec = spec.and_then(|site| site.workplace.guides.get(guide));
+        let spec =
+            spec.ok_or_else(|| Rejection::NotFound(format!("script \"{guide}\" in the site")))?;
+        if !spec.is_valid_path(answers) {
+            let why = format!("the script \"{guide}\" has no way with these answers");
+            return Err(Rejection::Conflict(why));
+        }
         Ok(())
     }
 

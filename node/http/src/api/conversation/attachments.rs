@@ -74,7 +74,7 @@ pub async fn download(
     reader: Reader,
     Path((id, attachment)): Path<(String, String)>,
 ) -> Result<Response, ApiError> {
-    let id = reader.find::<ConversationRow>(&id)?.id;
+    let (reader, ConversationRow { id, .. }) = reader.open_conversation(&id).await?;
     let row = reader.find::<AttachmentRow>(&attachment)?;
     if row.conversation != Some(id) {
         return Err(ApiError::not_found(format!("attachment {attachment}")));

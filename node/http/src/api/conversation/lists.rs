@@ -109,7 +109,7 @@ pub async fn list(
 ) -> Result<Json<Vec<api::Conversation>>, ApiError> {
     let (before, limit) = (check_filter(&filter)?, page_limit(filter.limit));
     if filter.address.is_some() && !reader.mask.shows_numbers()
-        || filter.customer.is_some() && reader.mask.hides_content()
+        || (filter.customer.is_some() || filter.related.is_some()) && reader.mask.hides_content()
     {
         return Err(reader.forbid("may not search by a masked field"));
     }
@@ -124,11 +124,49 @@ pub async fn list(
         .report_list_poll(filter.agent.as_deref().filter(|_| shows_offers))
         .await;
     let with_closed = matches!(filter.state.as_deref(), Some("closed" | "all"));
+    let reader =
+        match filter.customer.is_some() || filter.address.is_some() || filter.related.is_some() {
+            true => reader.with_queue_history(),
+            false => reader,
+        };
+    let related = filter
+        .related
+        .as_deref()
+        .map(|id| reader.find::<ConversationRow>(id))
+        .transpose()?;
     let found = reader.blocking(move |reader| {
-        let closed = with_closed.then(|| index_query(reader, &filter));
-        reader.conversations(before, limit, closed, |row| matches_filter(&filter, row))
+        let party = related.as_ref().map(|row| party_query(reader, row));
+        let closed = with_closed
+            .then(|| search::Query::all(party.into_iter().chain([index_query(reader, &filter)])));
+        reader.conversations(before, limit, closed, |row| {
+            matches_filter(&filter, row) && related.as_ref().is_none_or(|to| is_related(row, to))
+        })
     });
-    found.await?.map(Json)
+    let found = found.await??;
+    let ids: Vec<&str> = found.iter().map(|one| one.id.as_str()).collect();
+    reader.audit_history(&ids).await?;
+    Ok(Json(found))
+}
+
+fn party_query(reader: &Reader, row: &ConversationRow) -> search::Query {
+    let address =
+        search::Query::filter(Field::Address, Some(row.party.address.to_ascii_lowercase()));
+    let customer = row.customer.iter().map(|id| reader.customer_query(id));
+    search::Query::any(customer.chain([address]))
+}
+
+/// Two customers may share an address, and a messenger's user ids are unique only within its account.
+fn is_related(row: &ConversationRow, to: &ConversationRow) -> bool {
+    let address = &to.party.address;
+    let is_same_party = match (&row.customer, &to.customer) {
+        (Some(one), Some(other)) => one == other,
+        _ => {
+            !address.is_empty()
+                && address.eq_ignore_ascii_case(&row.party.address)
+                && (row.account == to.account || address.contains(['@', '+']))
+        }
+    };
+    is_same_party && row.id != to.id && (row.client.is_none() || row.client == to.client)
 }
 
 pub async fn inbox(

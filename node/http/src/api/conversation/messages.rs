@@ -29,7 +29,8 @@ pub async fn list(
     Path(id): Path<String>,
     Query(page): Query<MessageQuery>,
 ) -> Result<Json<Vec<api::ConversationMessage>>, ApiError> {
-    let (row, after) = (reader.find(&id)?, page.after.unwrap_or(0));
+    let (reader, row) = reader.open_conversation(&id).await?;
+    let after = page.after.unwrap_or(0);
     let limit = page.limit.unwrap_or(200).min(limits::PAGE_MAX);
     reader.messages(&row, after, limit).await.map(Json)
 }

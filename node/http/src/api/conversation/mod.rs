@@ -41,7 +41,7 @@ pub async fn show(
     reader: Reader,
     Path(id): Path<String>,
 ) -> Result<Json<api::Conversation>, ApiError> {
-    let row = reader.find::<ConversationRow>(&id)?;
+    let (reader, row) = reader.open_conversation(&id).await?;
     Ok(Json(reader.conversation(&row)))
 }
 
@@ -73,6 +73,11 @@ pub async fn command(
     reader.count_change()?;
     let (verb, action) = match command {
         Command::Accept => ("accept", Action::Accept),
+        Command::Script { script, answers } => {
+            reader.require_level(3, "agent scripts on text channels")?;
+            let answers = reader.unmask_answers(&script, answers);
+            ("script", Action::Script(script, answers))
+        }
         Command::Decline => ("decline", Action::Decline),
         Command::Transfer { queue, agent } => {
             let (kind, name, action) = match (non_blank(queue), non_blank(agent)) {

@@ -5,10 +5,8 @@ use axum::extract::Query;
 use strowger_api as api;
 use strowger_api::ops::{HistoryQuery, SearchQuery};
 use strowger_core::crm::Customer;
-use strowger_core::limits::AUDIT_TEXT_BYTES;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
-use strowger_service::security::principal::set_audit_target;
 
 use crate::limits;
 
@@ -59,24 +57,9 @@ pub async fn customer_search(
     let more = is_cut || found.len() > limits::DESK_MATCHES;
     let found = found.iter().take(limits::DESK_MATCHES);
     let customers: Vec<api::DeskMatch> = found.map(summary).collect();
-    audit(&reader, &customers).await?;
+    let ids: Vec<&str> = customers.iter().map(|one| one.id.as_str()).collect();
+    reader.audit_results(&ids).await?;
     Ok(Json(api::DeskMatches { customers, more }))
-}
-
-/// Audits the ids returned, over several entries if they exceed one. The search text is left out, because erasure
-/// could not recognise a part of a name.
-async fn audit(reader: &Reader, customers: &[api::DeskMatch]) -> Result<(), ApiError> {
-    let mut ids = String::new();
-    for customer in customers {
-        if !ids.is_empty() && ids.len() + customer.id.len() > AUDIT_TEXT_BYTES {
-            set_audit_target(std::mem::take(&mut ids).trim_end());
-            reader.audit().await?;
-        }
-        ids.push_str(&customer.id);
-        ids.push(' ');
-    }
-    set_audit_target(ids.trim_end());
-    reader.audit().await
 }
 
 fn summary(customer: &Customer) -> api::DeskMatch {

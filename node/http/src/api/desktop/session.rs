@@ -331,21 +331,10 @@ async fn follow(
 ) -> Result<(), ApiError> {
     let call = parse_call_id(call)?;
     reader.permit_call_write(call)?;
-    let mask = &reader.mask;
-    let site = reader.site().ok();
-    let spec = site.as_ref().filter(|_| !mask.shows_numbers());
-    let spec = spec.and_then(|site| site.workplace.guides.get(&guide));
-    // Somebody may have been shown only the ends of the numbers in an answer.
-    let whole = |answer: String| {
-        let steps = spec.into_iter().flat_map(|spec| &spec.steps);
-        let mut labels = steps.flat_map(|step| &step.choices).map(|one| &one.label);
-        let meant = labels.find(|label| mask.redact_text(label) == answer);
-        meant.cloned().unwrap_or(answer)
-    };
     let action = Action::Guide {
         call,
         agent: own_agent(),
-        answers: answers.into_iter().map(whole).collect(),
+        answers: reader.unmask_answers(&guide, answers),
         guide,
     };
     let command = Command::Act { id, tenant, action };

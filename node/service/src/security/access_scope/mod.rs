@@ -9,6 +9,7 @@ mod cases;
 mod conversations;
 mod extension;
 mod history;
+mod queue_history;
 mod reviews;
 mod row_filter;
 mod withheld;

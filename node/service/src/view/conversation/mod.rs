@@ -64,6 +64,7 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
         messages: row.stored_messages(),
         outcome: row.outcome.clone(),
         note: row.note.clone(),
+        script: row.script.as_ref().map(|path| path.text()),
         score: row.score,
         revision: row.revision,
     }

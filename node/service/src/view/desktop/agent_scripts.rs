@@ -1,6 +1,7 @@
 //! Scripts for agents, and the ways that talks took through them.
 
 use strowger_api as api;
+use strowger_core::conversation::ConversationRow;
 use strowger_core::desktop::notes::{AgentScriptPath, WrapUpSummary};
 use strowger_core::ids::AgentId;
 use strowger_core::site::{AgentScriptStep, Site};
@@ -24,6 +25,20 @@ pub(crate) fn script(site: &Site, name: &str) -> Option<api::DeskScript> {
         name: name.to_owned(),
         steps: steps.map(step).collect(),
     })
+}
+
+/// The script of a conversation's queue, and its answers unless the script has changed under them.
+pub(crate) fn conversation_script(
+    site: &Site,
+    row: &ConversationRow,
+) -> Option<(api::DeskScript, Vec<String>)> {
+    let name = site.queues.get(&row.queue)?.guide.as_ref();
+    let name = name.filter(|name| site.can_use_script(row.client.as_ref(), name))?;
+    let spec = site.workplace.guides.get(name)?;
+    let path = row.script.as_ref();
+    let path = path.filter(|path| path.guide == *name && spec.is_valid_path(&path.answers));
+    let answers = path.map(|path| path.answers.clone()).unwrap_or_default();
+    Some((script(site, name)?, answers))
 }
 
 /// The ways through scripts in the talks of these agents.

@@ -56,6 +56,7 @@ pub(crate) fn customer_card(
 fn contact(row: Interaction) -> api::DeskContact {
     api::DeskContact {
         at: row.at.rfc3339(),
+        id: row.id.to_string(),
         queue: row.queue.map(|queue| queue.to_string()),
         agent: row.agent.map(|agent| agent.to_string()),
         outcome: row.outcome,

@@ -79,7 +79,8 @@ pub struct DeskLookups {
     other: String,
     /// The segment whose offer stands on the customer's card in this call.
     offer: Option<String>,
-    today: (IntervalSelection, StatsSource),
+    /// The day, and the sources of calls and of conversations.
+    today: (IntervalSelection, [StatsSource; 2]),
     /// The agent's own cases are shown.
     has_cases: bool,
     /// The task for which the agent calls.
@@ -206,7 +207,9 @@ fn hide_earlier_terms(
     rest: &mut DeskLookups,
 ) {
     let (scope, name) = (&rest.scope, agent.id.as_str());
-    rest.today.1.restrict(scope);
+    for source in &mut rest.today.1 {
+        source.restrict(scope);
+    }
     if !scope.sees_last_call(state, agent) {
         desk.last_caller = None;
     }
@@ -341,7 +344,7 @@ fn messages(agent: &AgentRow) -> Vec<api::DeskMessage> {
 }
 
 /// The part of the state from which the agent's day is summed up.
-fn today(state: &State, agent: &AgentRow, now: TimeMs) -> (IntervalSelection, StatsSource) {
+fn today(state: &State, agent: &AgentRow, now: TimeMs) -> (IntervalSelection, [StatsSource; 2]) {
     let wanted = IntervalSelection {
         of: StatsGrouping::Agent,
         name: Some(agent.id.to_string()),
@@ -351,7 +354,10 @@ fn today(state: &State, agent: &AgentRow, now: TimeMs) -> (IntervalSelection, St
     };
     (
         wanted,
-        strowger_statistics::source_of_agent(state, agent, now),
+        [
+            strowger_statistics::source_of_agent(state, agent, now),
+            strowger_statistics::channels::source_of_agent(state, agent, now),
+        ],
     )
 }
 
@@ -890,16 +896,28 @@ pub fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, rest: DeskLookup
         campaign_lead::add_to_desk(rows, desk, &rest.site, (&rest.scope, mask), &task)
     });
     fill_page(desk, own, lead.as_ref(), &rest.other, mask);
-    let (wanted, source) = rest.today;
-    let day = strowger_statistics::intervals(rows, vec![source], &wanted).unwrap_or_default();
-    if let Some(day) = day.first() {
-        let over = day.answered.saturating_sub(u64::from(rest.talks));
-        desk.today = api::DeskToday {
-            calls: day.answered,
-            outbound: day.outbound,
-            talk_ms: day.talk_ms,
-            mean_talk_ms: day.talk_ms.checked_div(over),
-        };
+    desk.today = read_today(rows, rest.today, rest.talks);
+}
+
+fn read_today(
+    rows: &dyn RowsRead,
+    (wanted, sources): (IntervalSelection, [StatsSource; 2]),
+    is_talking: bool,
+) -> api::DeskToday {
+    let [calls, conversations] = sources.map(|source| {
+        let days = strowger_statistics::intervals(rows, vec![source], &wanted);
+        days.unwrap_or_default()
+            .into_iter()
+            .next()
+            .unwrap_or_default()
+    });
+    let ended = calls.answered.saturating_sub(u64::from(is_talking));
+    api::DeskToday {
+        calls: calls.answered,
+        conversations: conversations.answered,
+        outbound: calls.outbound,
+        talk_ms: calls.talk_ms,
+        mean_talk_ms: calls.talk_ms.checked_div(ended),
     }
 }
 

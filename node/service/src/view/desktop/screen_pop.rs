@@ -12,6 +12,7 @@ use strowger_platform::masking::Mask;
 use strowger_site::record_kind::kind;
 use strowger_site::screen_pop_url;
 
+use super::agent_scripts::conversation_script;
 use super::card::customer_card;
 use super::records_of_customer;
 use crate::desktop::colleagues;
@@ -100,7 +101,10 @@ pub fn screen_pop(
             .filter_map(|id| Some((id.to_string(), agent_name(site, id)?))),
     );
     let kinds = site.case_kinds().into_iter();
+    let (script, script_answers) = conversation_script(site, row).unzip();
     api::DeskInteraction {
+        script,
+        script_answers: script_answers.unwrap_or_default(),
         card: desk.card,
         case: desk.cases.pop(),
         client: super::client(site, client),

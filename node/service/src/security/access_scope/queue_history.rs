@@ -1,0 +1,28 @@
+//! The conversations that an agent may read without having handled them.
+
+use strowger_core::conversation::ConversationRow;
+use strowger_core::state::State;
+
+use super::AccessScope;
+
+impl AccessScope {
+    /// The queues that an agent serves now, including loans, without the history of their former holders and clients.
+    pub fn served_queues(&self, state: &State) -> Option<Self> {
+        let Self::Agent(own, _) = self else {
+            return None;
+        };
+        let site = &state.first_site()?.site;
+        let agent = state.agents.get(&(site.tenant.clone(), own.clone()))?;
+        let queues = agent.queues(site.agents.get(own)).cloned().collect();
+        Some(Self::queue_scope(state, &queues, u64::MAX))
+    }
+
+    /// True if a conversation is in the `served` queues, and within the limits of the agent's login.
+    pub fn reads_in_queues(&self, served: &Self, row: &ConversationRow) -> bool {
+        served.sees_attributed(row.id.0, row.attribution())
+            && self
+                .employer()
+                .is_none_or(|client| row.client.as_ref() == Some(client))
+            && self.sponsors_see(row.id.0, |scope| scope.sees_conversation(row))
+    }
+}
