@@ -59,8 +59,8 @@ async function start() {
   restoreUnsaved();
   installShortcuts();
   acceptFromTabs();
-  await refresh();
   restoreSoftphone();
+  await refresh();
   // The nodes and lines already known stay in use if this fails.
   const discover = () => Promise.allSettled([link.learnNodes(), loadFaxLines()]);
   discover();

@@ -89,6 +89,7 @@ export type ChatPresence = {
 };
 
 export type Conversation = {
+  script: string | null;
   account: string;
   address: string;
   agent: string | null;
@@ -306,6 +307,7 @@ export type DeskConsult = {
 };
 
 export type DeskContact = {
+  id: string;
   agent: string | null;
   at: string;
   campaign: string | null;
@@ -351,6 +353,8 @@ export type DeskHelp = {
 };
 
 export type DeskInteraction = {
+  script: DeskScript | null;
+  script_answers: string[];
   agent_names: Record<string, string>;
   card: DeskCard | null;
   case: Case | null;
@@ -485,6 +489,7 @@ export type DeskTasks = {
 };
 
 export type DeskToday = {
+  conversations: number;
   calls: number;
   mean_talk_ms: number | null;
   outbound: number;
@@ -823,4 +828,9 @@ export type TranscriptSegment = {
   speaker: string;
   start_ms: number;
   text: string;
+};
+
+export type SearchPage = {
+  cursor: string | null;
+  hits: { id: string; at: string; agent: string | null; queue: string | null; channel: string | null; subject: string | null; snippet: string }[];
 };

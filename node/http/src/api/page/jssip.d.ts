@@ -12,18 +12,34 @@ export interface Session {
   sendDTMF(digits: string, options: { transportType: 'RFC2833' }): void;
   on(name: 'peerconnection', handler: (event: { peerconnection: RTCPeerConnection }) => void): void;
   on(name: 'icecandidate', handler: (event: { ready(): void }) => void): void;
-  on(name: 'ended' | 'failed', handler: (event: { cause: string }) => void): void;
+  on(name: 'ended' | 'failed', handler: (event: Ending) => void): void;
   on(name: 'accepted', handler: () => void): void;
+}
+
+export interface SipRequest {
+  call_id: string;
+  to_tag: string;
+  getHeader(name: string): string | undefined;
+  setHeader(name: string, value: string): void;
+  parseHeader(name: 'Contact'): { uri: object };
+}
+
+export interface Ending {
+  cause: string;
+  message?: { status_code?: number } | null;
 }
 
 export interface Invitation {
   originator: string;
   session: Session;
-  request: { getHeader(name: string): string | undefined };
+  request: SipRequest;
 }
 
 export interface UserAgent {
-  transport: { send(text: string): void };
+  transport: { send(text: string): void; disconnect(): void };
+  contact: { uri: object };
+  configuration: { instance_id: string };
+  call(target: string, options: { mediaStream: MediaStream; pcConfig: RTCConfiguration }): Session;
   start(): void;
   stop(): void;
   register(): void;
@@ -31,7 +47,7 @@ export interface UserAgent {
   isRegistered(): boolean;
   set(name: string, value: string): void;
   on(name: 'newRTCSession', handler: (event: Invitation) => void): void;
-  on(name: 'registered' | 'unregistered' | 'registrationFailed', handler: () => void): void;
+  on(name: 'connected' | 'registered' | 'unregistered' | 'registrationFailed', handler: () => void): void;
 }
 
 declare const JsSIP: {

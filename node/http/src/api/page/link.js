@@ -1,7 +1,10 @@
-// The way to the exchange: requests, events, and another node when one does not answer.
+// The connection to the cluster: requests, the event stream, and failover between nodes.
 
-const ANSWER_MS = 800; // A node that takes longer to answer is passed over.
-const ONLY_NODE_MS = 3000; // Without another node to try, a slow network gets more time.
+const HEDGE_MS = 800; // A read that is this much slower than the last one also goes to the next node.
+const READ_MS = 3000;
+const LATENCY_MAX_MS = 3000;
+/** A request on a new connection takes up to four round trips: TCP, TLS, the CORS preflight and itself. */
+const ROUND_TRIPS = 4;
 const COMMIT_MS = 8000; // A command waits for the agreement of the nodes.
 const LONG_POLL_MS = 40_000; // Longer than the server holds a long poll.
 const FILE_MS = 120_000;
@@ -46,6 +49,8 @@ export class Link {
   #leaving = new AbortController();
   #socket = null;
   #isOpen = true;
+  /** How long the last read took, in milliseconds. Timeouts grow with it. */
+  latency = 0;
 
   /** `changed` is called when something has happened, and `moved` when another node answers than before. */
   constructor(token, { changed = () => {}, moved = () => {} } = {}) {
@@ -66,7 +71,7 @@ export class Link {
 
   /** Reads a path. */
   read(path) {
-    return this.#ask(path, { cache: 'no-store' }, ANSWER_MS, true);
+    return this.#hedge(path, { cache: 'no-store' });
   }
 
   /** Reads a path that may be slow, such as a search. Audio is returned as a Blob. */
@@ -117,7 +122,7 @@ export class Link {
 
   /** Asks for something that is made for this page and changes nothing, such as a login. */
   make(path) {
-    return this.#ask(path, { method: 'POST' }, ANSWER_MS, true);
+    return this.#hedge(path, { method: 'POST' });
   }
 
   /** Changes some of what a path shows. */
@@ -130,9 +135,50 @@ export class Link {
     return this.write('POST', '/v1/commands', { id: newId(), ...order }, !ONCE.includes(order.type));
   }
 
-  /** Asks one node after the other, each once. */
-  async #ask(path, options, patience, mayRepeat) {
-    const timeout = this.#nodes.length > 1 ? patience : Math.max(patience, ONLY_NODE_MS);
+  /**
+   * Sends a read to one node after the other without giving up on the earlier ones, and stays with the first that
+   * responds. A slow link delays all nodes alike, so it causes no failover, which would abort commands in flight.
+   */
+  async #hedge(path, options) {
+    const nodes = [...this.#nodes.slice(this.#place), ...this.#nodes.slice(0, this.#place)];
+    const finished = new AbortController();
+    const request = async (node) => {
+      const began = performance.now();
+      const signal = AbortSignal.any([finished.signal, this.#timeout(READ_MS)]);
+      const outcome = await this.#answer(node, path, { ...options, signal }, READ_MS).then(
+        (body) => ({ body }),
+        (error) => (error instanceof Refused && error.status !== 503 ? { error } : Promise.reject(error)),
+      );
+      return { node, elapsed: performance.now() - began, body: null, error: null, ...outcome };
+    };
+    let turn = Promise.resolve();
+    const requests = nodes.map((node) => {
+      const sent = turn.then(() => request(node));
+      turn = turn.then(() => new Promise((next) => {
+        setTimeout(next, HEDGE_MS + this.latency);
+        sent.catch(next);
+      }));
+      return sent;
+    });
+    const { node, elapsed, body, error } = await Promise.any(requests).catch(({ errors }) => {
+      if (errors.every(({ name }) => name === 'TimeoutError')) this.latency = Math.max(this.latency, HEDGE_MS);
+      if (nodes.length === 1) this.#pass(nodes[0]);
+      throw errors.find((one) => one instanceof Refused) ?? new Silent();
+    });
+    finished.abort();
+    this.latency = Math.min(Math.round(elapsed), LATENCY_MAX_MS);
+    if (node !== nodes[0]) this.#pass(nodes[0], node);
+    if (node === this.node) this.#reached(node);
+    if (error) throw error;
+    return body;
+  }
+
+  #timeout(ms) {
+    return AbortSignal.timeout(ms + ROUND_TRIPS * this.latency);
+  }
+
+  /** Tries each node once, in turn. */
+  async #ask(path, options, timeout, mayRepeat) {
     let refused = null;
     for (let tries = 0; tries < this.#nodes.length; tries += 1) {
       const node = this.node;
@@ -155,7 +201,7 @@ export class Link {
   }
 
   async #answer(node, path, options, patience) {
-    const timeout = AbortSignal.timeout(patience);
+    const timeout = this.#timeout(patience);
     // A file transfer can slow other requests enough to cause a failover, which must not abort it.
     const signal = patience === FILE_MS ? timeout : AbortSignal.any([timeout, this.#leaving.signal]);
     const headers = { ...options.headers, Authorization: `Bearer ${this.#token}` };
@@ -174,12 +220,12 @@ export class Link {
     this.#moved(node);
   }
 
-  /** Asks the next node from now on, unless something else has led there already. */
-  #pass(node) {
+  /** Fails over from `node`, unless another request has done so already. */
+  #pass(node, next = this.#nodes[this.#place + 1]) {
     if (node !== this.node) return;
     this.#socket?.close();
     if (this.#nodes.length === 1) return;
-    this.#place = (this.#place + 1) % this.#nodes.length;
+    this.#place = Math.max(this.#nodes.indexOf(next), 0);
     this.#leaving.abort();
     this.#leaving = new AbortController();
   }
@@ -207,7 +253,7 @@ export class Link {
   }
 
   async #isReached(node) {
-    const answer = this.#answer(node, ADDRESSES, { cache: 'no-store' }, ONLY_NODE_MS);
+    const answer = this.#answer(node, ADDRESSES, { cache: 'no-store' }, READ_MS);
     return answer.then(() => true, () => false);
   }
 

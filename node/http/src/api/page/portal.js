@@ -5,7 +5,7 @@ import { Dialog, closeStaleDialog } from './desk/dialog.js';
 import { HistoryTab, loadHistory } from './desk/history.js';
 import { leave, switchLanguage } from './desk/session.js';
 import { restoreSoftphone, softphone } from './desk/softphone.js';
-import { OFFLINE_MS, POLL_MS, connect, inform, mount, redraw, refresh, store } from './desk/store.js';
+import { POLL_MS, connect, inform, isOffline, mount, redraw, refresh, store } from './desk/store.js';
 import { Button, Icon, IconButton, Notice, Panel, html, joined } from './desk/ui.js';
 import { VoicemailTab, stopPlayback, voicemail } from './desk/voicemail.js';
 import { Link } from './link.js';
@@ -32,7 +32,7 @@ const App = () => portal && html`
       ${IconButton('log-out', say('log_out'), leave)}
     </div>
     ${CallBars(portal)}
-    ${Date.now() - store.receivedAt >= OFFLINE_MS && html`
+    ${isOffline() && html`
       <p class="banner error" role="alert">${Icon('triangle-alert')}${say('offline')}</p>`}
   </header>
   <main class="portal">
@@ -79,8 +79,8 @@ async function start() {
   const link = new Link(token, { moved: () => store.notice.isError || inform(say('moved')) });
   connect(link, load);
   softphone.onRingChange = onRingChange;
-  await refresh();
   restoreSoftphone();
+  await refresh();
   // The nodes already known stay in use if this fails.
   const discover = () => link.learnNodes().catch(() => {});
   discover();

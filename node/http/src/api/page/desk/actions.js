@@ -12,11 +12,12 @@ import { pickLead, startLead } from './leads.js';
 import { dismissMessages, unreadMessages } from './notifications.js';
 import { openKeypad } from './phone-panel.js';
 import { recordOffer, toggleRecords } from './screen-pop.js';
+import { keyName } from './shortcuts.js';
 import * as phone from './softphone.js';
 import { stageOf } from './stage.js';
 import { focus, inform, send } from './store.js';
 import { openTab } from './tools.js';
-import { Button, html, keyName } from './ui.js';
+import { Button, html } from './ui.js';
 import { finish } from './wrap-up.js';
 /** @import { Action, Desk, Stage } from './types.js' */
 
@@ -101,7 +102,7 @@ const STATE_CONTROLS = [
   { name: 'no_pause', key: 'r', stages: CONNECTED, ...agentCommand('agent_ready') },
   { name: 'pause', key: 'p', stages: ALWAYS, needs: 'agent_pause', run: goNotReady,
     when: ({ can, pauses }) => pauses.length > 1 || !can.includes('agent_ready') },
-  { name: 'sign_out', key: 'o', stages: IDLE, ...agentCommand('agent_sign_out') },
+  { name: 'sign_out', key: 'o', stages: IDLE, needs: 'agent_sign_out', run: signOut },
 ];
 
 /** @type {Action[]} */
@@ -126,7 +127,7 @@ const COMPOSE = [
 
 /** Shortcuts for controls that the panels draw themselves. @type {Action[]} */
 const SHORTCUTS = [
-  { name: 'note', key: 'n', stages: ALWAYS, when: (desk) => desk.call || selectedCase(desk), isHarmless: true,
+  { name: 'note', key: 'n', stages: ALWAYS, when: (desk) => desk.call || selectedCase(desk),
     run: ({ call }) => focus(call ? 'note' : 'case-note') },
   { name: 'taken', key: 'y', stages: ANSWERED, needs: 'offer', when: servesCustomer,
     run: (desk) => recordOffer(desk, 'taken') },
@@ -144,13 +145,13 @@ const SHORTCUTS = [
 /** Shortcuts that also apply while a digital conversation is in the workspace. @type {Action[]} */
 const NAVIGATION = [
   { name: 'accept', key: 'A', stages: ALWAYS, when: () => offeredThread(), run: () => accept(offeredThread()) },
-  { name: 'reply', key: 'R', stages: ALWAYS, when: () => selectedThread()?.acceptsReply, isHarmless: true, run: () => focus('reply') },
+  { name: 'reply', key: 'R', stages: ALWAYS, when: () => selectedThread()?.acceptsReply, run: () => focus('reply') },
   { name: 'next_thread', key: ']', stages: ALWAYS, when: () => threads.size, run: () => selectNextThread() },
   { name: 'dismiss', key: 'm', stages: ALWAYS, when: (desk) => !phone.isConnected() && unreadMessages(desk).length,
     run: dismissMessages },
-  { name: 'find', key: '/', stages: ALWAYS, isHarmless: true, run: () => openTab('customers', 'customer-search') },
-  { name: 'faq', key: 'f', stages: ALWAYS, isHarmless: true, run: () => openTab('faq', 'question') },
-  { name: 'history', key: 'H', stages: ALWAYS, run: () => openTab('history', 'tool') },
+  { name: 'find', key: '/', stages: ALWAYS, run: () => openTab('customers', 'customer-search') },
+  { name: 'faq', key: 'f', stages: ALWAYS, run: () => openTab('faq', 'question') },
+  { name: 'history', key: 'H', stages: ALWAYS, run: () => openTab('history', 'history-search') },
   { name: 'voicemail', key: 'V', stages: ALWAYS, run: () => openTab('voicemail', 'tool') },
   { name: 'shortcuts', key: '?', stages: ALWAYS, run: showShortcuts },
 ];
@@ -190,6 +191,14 @@ export function showShortcuts(desk) {
       ${available(desk).map(({ name, key }) => html`<dt><kbd>${keyName(key)}</kbd></dt><dd>${say(`key_${name}`)}</dd>`)}
     </dl>
     <p class="dim small">${say('shortcuts_help')}</p>`);
+}
+
+/** @param {string} label @returns {Promise<boolean | null>} */
+export const confirmSignOut = async (label) => !threads.size || confirm(say('sign_out_open', { n: threads.size }), label);
+
+/** @param {Desk} desk */
+async function signOut({ agent }) {
+  if (await confirmSignOut(say('key_sign_out'))) await send({ type: 'agent_sign_out', agent });
 }
 
 /** @param {Desk} desk */

@@ -93,7 +93,7 @@ export function choose(title, choices, options = {}) {
   return openDialog(title, (close) => html`
     <div class="choices">
       ${choices.map(([label, value], index) =>
-        Button(label, () => close(value), { id: `choice-${index + 1}`, key: digit(index) }))}
+        Button(label, () => close(value), { id: `choice-${index + 1}`, key: digit(index), isBare: true }))}
     </div>`, { ...options, onKeyDown });
 }
 

@@ -8,7 +8,7 @@ import { switchLanguage } from './session.js';
 import { openSettings } from './settings.js';
 import { isConnected, isMuted, untrackedCall } from './softphone.js';
 import { headline, partyName, stageName, stageOf } from './stage.js';
-import { OFFLINE_MS, inform, now, send, store } from './store.js';
+import { inform, isOffline, now, send, store } from './store.js';
 import { Button, Icon, IconButton, Lines, Notice, html, joined } from './ui.js';
 /** @import { Desk, Stage } from './types.js' */
 
@@ -78,11 +78,10 @@ function Party(desk, stage) {
 /** @param {Desk} desk */
 function Outage(desk) {
   const silence = Date.now() - store.receivedAt;
-  const isOffline = silence >= OFFLINE_MS;
-  return (isOffline || desk.no_new_calls) && html`
+  return (isOffline() || desk.no_new_calls) && html`
     <p id="trouble" class="banner error">
-      ${Icon('triangle-alert')}<span role="alert">${say(isOffline ? 'offline' : 'no_new_calls')}</span>
-      ${isOffline && clock(silence)}
+      ${Icon('triangle-alert')}<span role="alert">${say(isOffline() ? 'offline' : 'no_new_calls')}</span>
+      ${isOffline() && clock(silence)}
     </p>`;
 }
 

@@ -9,20 +9,20 @@ import { Button, Empty, Failure, Icon, Lines, html, joined } from './ui.js';
 const ICONS = { in: 'phone-incoming', out: 'phone-outgoing', missed: 'phone-missed' };
 
 /** The search text is the cursor. @type {Search<{calls: PastCall[], next: string | null}>} */
-const pages = new Search(async (cursor) => {
+export const callPages = new Search(async (cursor) => {
   /** @type {PastCall[]} */
-  const newer = (cursor && pages.result?.calls) || [];
+  const newer = (cursor && callPages.result?.calls) || [];
   const page = await store.link.search(`/v1/desk/history${cursor && `?before=${cursor}`}`);
   return { calls: [...newer, ...page.calls], next: page.cursor };
 });
 
 export function loadHistory(cursor = '') {
-  pages.text = cursor;
-  return pages.load();
+  callPages.text = cursor;
+  return callPages.load();
 }
 
 /** @param {DialControl} DialButton @param {PastCall} call */
-const Row = (DialButton, { call, at, kind, number, name, queue, talk_ms: talked, outcome, note }) => html`
+export const CallRow = (DialButton, { call, at, kind, number, name, queue, talk_ms: talked, outcome, note }) => html`
   <li key=${call}>
     <span class="avatar ${kind}">${Icon(ICONS[kind])}</span>
     ${Lines(
@@ -36,9 +36,9 @@ const Row = (DialButton, { call, at, kind, number, name, queue, talk_ms: talked,
 
 /** @param {DialControl} DialButton */
 export function HistoryTab(DialButton) {
-  if (!pages.result) return Failure(pages.error);
-  const { calls, next } = pages.result;
+  if (!callPages.result) return Failure(callPages.error);
+  const { calls, next } = callPages.result;
   return html`
-    <ul class="list">${calls.map((call) => Row(DialButton, call))}</ul>
+    <ul class="list">${calls.map((call) => CallRow(DialButton, call))}</ul>
     ${next ? Button(say('history_more'), () => loadHistory(next)) : !calls.length && Empty('clock', say('no_history'))}`;
 }

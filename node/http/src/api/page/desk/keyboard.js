@@ -1,110 +1,126 @@
-// Single-key shortcuts, with guards that keep stray typing from answering, declining or ending a call.
+// Keyboard shortcuts. The first letter of a text cannot be told from a single-key shortcut, so they need a modifier
+// unless the agent opts out. Typed text does not press the focused button either.
 
 import { say } from '../say.js';
 import { available, perform } from './actions.js';
 import { selectCase } from './cases.js';
 import { isDialogOpen } from './dialog.js';
 import { selectedThread } from './inbox.js';
-import { selectAnswer } from './script.js';
+import { selectAnswer, selectThreadAnswer } from './script.js';
+import { keyName, modifiedKey, shortcutMode } from './shortcuts.js';
 import { stageOf } from './stage.js';
 import { inform, store, warn } from './store.js';
-import { keyName } from './ui.js';
 import { leaveOutcomeGroup, selectOutcome } from './wrap-up.js';
 /** @import { Desk } from './types.js' */
 
-/** A shortcut this soon after typed text may be part of it. */
-const TYPING_MS = 1000;
-/** A faster repetition may be a double letter, as in "add". */
-const REPEAT_MS = 300;
+const FIELDS = 'input, textarea, select';
+const CONTROLS = 'button, a, summary, audio';
 
-let typedAt = 0;
-/** The shortcut that awaits a second press. @type {{key: string, at: number} | null} */
-let unconfirmed = null;
-/** A field vanished with its call in the middle of a text. */
-let isSuspended = false;
-
-export const areShortcutsOn = () => localStorage.getItem('shortcuts') !== 'off';
+/** A text has begun. No pause ends it: only a click, Tab, Esc, a shortcut or submitting its field. */
+let isTyping = false;
 
 export function installShortcuts() {
-  document.addEventListener('keydown', onKeyDown, { capture: true });
+  const options = { capture: true };
+  document.addEventListener('keydown', onKeyDown, options);
+  // Firefox presses a button when Space is released, even if the keydown was cancelled.
+  document.addEventListener('keyup', (event) => isTyping && event.key === ' ' && focused(CONTROLS) && event.preventDefault(), options);
+  document.addEventListener('beforeinput', ({ data }) => (isTyping ||= Boolean(data)), options);
+  // After the mouse has been on a button, Space must not press it.
+  document.addEventListener('pointerup', () => isDialogOpen() || focused('button')?.blur(), options);
   document.addEventListener('click', (event) => {
     const button = event.target instanceof Element && event.target.closest('button');
-    resume();
+    isTyping = false;
     if (!button || button.closest('dialog')) return;
-    // After a mouse click, Space answers the next call instead of pressing the button again.
     if (event.detail) button.blur();
     // The second half of a double click would hit whichever control has replaced the first.
     if (event.detail > 1) event.stopPropagation();
-  }, { capture: true });
+  }, options);
 }
 
-/** Call this when the call changes, while the render is pending. @param {boolean} isRinging */
+/** @param {string} selector */
+function focused(selector) {
+  const element = document.activeElement;
+  return element instanceof HTMLElement && element.matches(selector) ? element : null;
+}
+
+/** Call this when the focused field may vanish, while the render is pending. @param {boolean} isRinging */
 export function guardTyping(isRinging) {
-  const field = document.activeElement;
-  const hasText = (field instanceof HTMLInputElement || field instanceof HTMLTextAreaElement) && field.value;
-  // A finished search must not swallow the Space that answers.
-  const isAbandoned = !hasText || (field.closest('#tool') && Date.now() - typedAt > TYPING_MS);
-  if (isRinging && isAbandoned && field?.id !== 'reply' && field instanceof HTMLElement) field.blur();
+  const field = focused(FIELDS);
+  if (!field) return;
+  const hasText = 'value' in field && field.value;
+  // An empty search box must not swallow the Space that answers.
+  if (isRinging && !hasText && shortcutMode() === 'single' && field.closest('#tool')) field.blur();
   queueMicrotask(() => {
-    if (!hasText || field.isConnected) return;
-    isSuspended = true;
-    warn(say('cut_short'));
+    if (document.activeElement === field || field.isConnected) return;
+    isTyping = true;
+    if (hasText) warn(say('cut_short'));
   });
-}
-
-function resume() {
-  if (isSuspended) inform('');
-  isSuspended = false;
 }
 
 /** @param {KeyboardEvent} event */
 function onKeyDown(event) {
-  const { key, target } = event;
-  if (!(target instanceof HTMLElement) || !store.desk) return;
-  if (event.isComposing || target.matches('input, textarea, select')) return onFieldKey(event, target);
-  if (event.repeat || event.ctrlKey || event.metaKey || event.altKey || isDialogOpen() || !areShortcutsOn()) return;
-  if (isSuspended) {
-    if (key === 'Enter' || key === 'Escape') resume();
-    else if (key.length === 1) {
-      warn(say('cut_short'));
-      event.preventDefault();
-    }
-    return;
+  const [{ desk }, { key }, shortcut] = [store, event, modifiedKey(event)];
+  if (!desk || event.isComposing) return;
+  if (key === 'Tab' || key === 'Escape') isTyping = false;
+  if (shortcut && shortcutMode() !== 'off' && !isDialogOpen()) return onShortcut(event, desk, shortcut);
+  const field = focused(FIELDS);
+  if (field) return onFieldKey(key, field);
+  if (key === 'Escape' && !isDialogOpen() && stageOf(desk) === 'wrap_up') return leaveOutcomeGroup(desk);
+  if (key === 'Enter' || (key.length === 1 && !event.ctrlKey && !event.metaKey && !event.altKey)) onBareKey(event, desk);
+}
+
+/** @param {KeyboardEvent} event */
+function swallow(event) {
+  event.preventDefault();
+  event.stopPropagation();
+}
+
+/** @param {KeyboardEvent} event @param {Desk} desk @param {string} key */
+function onShortcut(event, desk, key) {
+  const run = binding(desk, key);
+  // If the caller has just hung up, Answer must not send a half-written reply.
+  if (run || key === ' ') swallow(event);
+  if (!run || event.repeat) return;
+  isTyping = false;
+  run();
+}
+
+/** @param {string} key @param {HTMLElement} field */
+function onFieldKey(key, field) {
+  const isEnd = key === 'Escape' || (key === 'Enter' && !field.matches('textarea'));
+  if (!isEnd) return;
+  isTyping = false;
+  if (!isDialogOpen() && (key === 'Escape' || field.matches('.autosaved'))) field.blur();
+}
+
+/** A character or Enter outside any field. @param {KeyboardEvent} event @param {Desk} desk */
+function onBareKey(event, desk) {
+  const { key } = event;
+  const presses = isDialogOpen() && /\d/.test(key) || (key === ' ' || key === 'Enter') && focused(CONTROLS);
+  const run = shortcutMode() === 'single' && !isDialogOpen() && !selectedThread() && binding(desk, key);
+  if (!presses && !run) {
+    const action = !isTyping && !isDialogOpen() && shortcutMode() === 'modifier' && available(desk).find((one) => one.key === key);
+    if (action) hint(say('shortcut_hint', { key: keyName(key), what: say(`key_${action.name}`) }));
+    isTyping ||= key !== ' ' && key !== 'Enter';
+  } else if (isTyping || event.repeat) {
+    swallow(event);
+    if (isTyping) hint(say('stray_typing'));
+  } else if (run && !presses) {
+    event.preventDefault();
+    run();
   }
-  if (target.matches('button, a, summary, audio') && (key === ' ' || key === 'Enter')) return;
-  if (dispatch(store.desk, key)) event.preventDefault();
-  else if (key.length === 1 && key !== ' ') typedAt = Date.now();
 }
 
-/** @param {KeyboardEvent} event @param {HTMLElement} field */
-function onFieldKey({ key, isComposing }, field) {
-  const isEnd = !isComposing && (key === 'Escape' || (key === 'Enter' && !field.matches('textarea')));
-  typedAt = isEnd ? 0 : Date.now();
-  unconfirmed = null;
-  if (isEnd && !isDialogOpen() && (key === 'Escape' || field.matches('.autosaved'))) field.blur();
-}
+/** @param {string} text */
+const hint = (text) => store.notice.isError || inform(text);
 
-/** False if the key is unassigned. @param {Desk} desk @param {string} key */
-function dispatch(desk, key) {
+/** What a key does now, if anything. @param {Desk} desk @param {string} key @returns {(() => unknown) | null} */
+function binding(desk, key) {
   const action = available(desk).find((one) => one.key === key);
-  const isWrapUp = stageOf(desk) === 'wrap_up';
-  if (key.length === 1 && unconfirmed?.key !== key) unconfirmed = null;
-  if (action) {
-    if (action.isHarmless || isDeliberate(key, say(`key_${action.name}`))) perform(desk, action);
-  } else if (/^[1-9]$/.test(key) && !selectedThread()) {
-    const select = desk.call ? selectAnswer : selectCase;
-    if (isDeliberate(key, say('this_key'))) (isWrapUp ? selectOutcome : select)(desk, Number(key) - 1);
-  } else if (key === 'Escape' && isWrapUp) leaveOutcomeGroup(desk);
-  else return false;
-  return true;
-}
-
-/** Right after typed text, a shortcut needs a second, unhurried press. @param {string} key @param {string} what */
-function isDeliberate(key, what) {
-  const now = Date.now();
-  if (now - typedAt >= TYPING_MS || (unconfirmed && now - unconfirmed.at >= REPEAT_MS)) return true;
-  unconfirmed ??= { key, at: now };
-  typedAt = now;
-  inform(say('press_again', { key: keyName(key), what }));
-  return false;
+  if (action) return () => perform(desk, action);
+  if (!/^[1-9]$/.test(key)) return null;
+  const [thread, index] = [selectedThread(), Number(key) - 1];
+  if (thread) return () => selectThreadAnswer(thread, index);
+  if (stageOf(desk) === 'wrap_up') return () => selectOutcome(desk, index);
+  return () => (desk.call ? selectAnswer : selectCase)(desk, index);
 }

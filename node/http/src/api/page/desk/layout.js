@@ -59,7 +59,7 @@ const Inbox = (desk) => html`
     <section id="today">
       <h2>${say('today')}</h2>
       ${Facts([
-        [say('today_answered'), desk.today.calls],
+        [say('today_answered'), desk.today.calls + (desk.today.conversations ?? 0)],
         [say('history_out'), desk.today.outbound ?? 0],
         [say('today_talk'), clock(desk.today.mean_talk_ms ?? 0)],
       ])}

@@ -7,6 +7,11 @@ import { redraw } from './store.js';
 import { Button, Icon, html, withValue } from './ui.js';
 
 export function PhonePanel() {
+  if (softphone.isElsewhere) {
+    return html`
+      <p class="dim small" role="status">${say('phone_elsewhere')}</p>
+      ${Button(say('phone_here'), enable, { id: 'phone-here', icon: 'headset' })}`;
+  }
   if (!softphone.activation) return isSupported && Button(say('phone_on'), enable, { id: 'phone-on', icon: 'headset' });
   return html`
     <div class="phone">

@@ -7,9 +7,11 @@ import { pickDestination } from './directory.js';
 import { CHANNEL_ICONS } from './inbox.js';
 import { headline, isDiallable, partyName, remoteNumber } from './stage.js';
 import { send, warn } from './store.js';
+import { Timeline, displayName } from './timeline.js';
 import { openTab } from './tools.js';
 import { Avatar, Button, Facts, Icon, Key, Lines, Panel, html, joined } from './ui.js';
-/** @import { Call, Case, Contact, CustomerRecord, Desk, Task } from './types.js' */
+/** @import { Thread } from './thread.js' */
+/** @import { Call, Case, CustomerRecord, Desk, Task } from './types.js' */
 
 /** Older data from an external CRM is shown with its time. */
 const STALE_MS = 3_600_000;
@@ -36,12 +38,6 @@ export function toggleRecords() {
   const records = document.getElementById('records');
   records?.toggleAttribute('open');
   records?.scrollIntoView({ block: 'nearest' });
-}
-
-/** @param {Desk} desk @param {string | null | undefined} owner An agent id, or `KIND:NAME`. */
-function displayName(desk, owner) {
-  const id = owner?.replace(/^\w+:/, '');
-  return id && (desk.agent_names?.[id] ?? id);
 }
 
 /** @param {string} tone @param {string} icon @param {unknown} body */
@@ -80,15 +76,14 @@ const Conference = ({ conference = [] }) => conference.length > 0 && Callout('co
     ${Lines(say('stage_conference'), ...conference.map((party) => joined(party.with ?? say('no_number'), !party.answered && say('stage_ringing'))))}
   </span>`);
 
-/** Open cases, profile and recent contacts. @param {Desk} desk */
-export function CustomerPanels(desk) {
-  const [{ card }, cases] = [desk, openCases(desk)];
+/** Open cases, profile and recent contacts. @param {Desk} desk @param {Thread} [thread] */
+export function CustomerPanels(desk, thread) {
+  const cases = openCases(desk);
   return html`
     ${cases.length > 0 && Panel('open-cases', say('open_cases'),
       html`<ul class="list">${cases.map((one) => OpenCase(desk, one))}</ul>`)}
     ${Profile(desk)}
-    ${card && card.contacts.length > 0 && Panel('contacts', say('contacts'),
-      html`<ul class="list">${card.contacts.map((contact) => PastContact(desk, contact))}</ul>`)}`;
+    ${Timeline(desk, thread)}`;
 }
 
 /** @param {Desk} desk @param {Call} call */
@@ -216,20 +211,4 @@ function Records(records) {
           </li>`)}
       </ul>
     </details>`;
-}
-
-/** @param {Desk} desk @param {Contact} contact */
-function PastContact(desk, contact) {
-  const { channel, disposition } = contact;
-  const ending = say(channel === 'message' ? 'left_message' : `ended_${disposition}`);
-  const origin = channel === 'callback' ? say('called_back') : joined(channel in CHANNEL_ICONS && say(`channel_${channel}`), contact.campaign);
-  const duration = disposition === 'abandoned' ? contact.waited_ms : contact.talk_ms;
-  return html`
-    <li>
-      ${Lines(
-        joined(origin, contact.outcome?.replaceAll('/', ' / ') ?? ending),
-        joined(displayName(desk, contact.agent) ?? contact.queue, duration && clock(duration), contact.script, contact.note),
-      )}
-      <small class="dim">${moment(contact.at)}</small>
-    </li>`;
 }

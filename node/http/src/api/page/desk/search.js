@@ -13,11 +13,13 @@ export class Search {
   /** True while `result` does not belong to `text`. */
   isStale = true;
   #fetch;
+  #debounceMs;
   #request = 0;
   #timer = 0;
 
   /** @param {(encodedText: string) => Promise<T | null>} fetch */
-  constructor(fetch) {
+  constructor(fetch, debounceMs = DEBOUNCE_MS) {
+    this.#debounceMs = debounceMs;
     this.#fetch = fetch;
   }
 
@@ -27,7 +29,7 @@ export class Search {
     this.isStale = true;
     this.#request += 1;
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.load(), DEBOUNCE_MS);
+    this.#timer = setTimeout(() => this.load(), this.#debounceMs);
     redraw();
   }
 

@@ -1,11 +1,14 @@
 // The WebRTC softphone (SIP over WebSocket, RFC 7118). It only receives calls: the PBX dials, holds and transfers
 // for it as for a desk phone.
 
-import { sleep } from '../link.js';
+import { Refused, Silent, sleep } from '../link.js';
 import { say } from '../say.js';
 import { levelMeter, startRinging, stopRinging } from './audio.js';
+import { acquire, released } from './phone-lock.js';
+import { continueDialog, dialogOf, forgetCall, saveCall, savedCall } from './saved-call.js';
 import { redraw, store, warn } from './store.js';
-/** @import { Invitation, Session, UserAgent } from '../jssip.js' */
+/** @import { Ending, Invitation, Session, UserAgent } from '../jssip.js' */
+/** @import { SavedCall } from './saved-call.js' */
 /** @import { Desk, SipAccount } from './types.js' */
 
 const KEEPALIVE_MS = 4000;
@@ -14,12 +17,16 @@ const RETRY_MS = 2000;
 /** Shorter than a queue's ring timeout, so that the agent learns why answering has no effect. */
 const MEDIA_TIMEOUT_MS = 6000;
 const MEDIA_FAILURES = ['RTP Timeout', 'WebRTC Error', 'Bad Media Description', 'Incompatible SDP'];
+/** Responses to a re-INVITE during a failover, or after glare. */
+const TRANSIENT_STATUSES = [408, 491, 500, 503];
 
-/** @typedef {{session: Session, name: string, isAnswered: boolean, isTracked: boolean, since: number}} LocalCall */
+/** @typedef {{session: Session, name: string, isAnswered: boolean, isTracked: boolean, since: number, saved: SavedCall}} LocalCall */
 
 export const softphone = {
   /** Identifies the current activation; null while the softphone is off. @type {object | null} */
   activation: null,
+  /** Another tab has the softphone. */
+  isElsewhere: false,
   /** @type {LocalCall | null} */
   call: null,
   /** @type {MediaDeviceInfo[]} */
@@ -30,6 +37,9 @@ export const softphone = {
 
 /** @type {UserAgent | null} */
 let userAgent = null;
+let extension = '';
+/** Releases this tab's lock. @type {(() => void) | null} */
+let unlock = null;
 /** @type {MediaStream | null} */
 let microphone = null;
 /** @type {RTCIceServer[]} */
@@ -47,7 +57,8 @@ export const isConnected = () => Boolean(softphone.call?.session.isEstablished()
 export const isMuted = () => Boolean(softphone.call?.session.isMuted().audio);
 
 export function phoneState() {
-  if (softphone.call) return softphone.call.isAnswered ? 'talking' : 'ringing';
+  if (softphone.call?.isAnswered) return isConnected() ? 'talking' : 'connecting';
+  if (softphone.call) return 'ringing';
   return userAgent?.isRegistered() ? 'ready' : 'connecting';
 }
 
@@ -74,13 +85,19 @@ export function answer() {
   Object.assign(call, { isAnswered: true, since: Date.now() });
   stopRinging();
   call.session.answer({ mediaStream: microphone, pcConfig: { iceServers } });
-  setTimeout(() => {
-    const state = call.session.connection?.connectionState ?? 'new';
-    if (softphone.call === call && ['new', 'connecting'].includes(state)) warn(say('phone_no_audio'));
-  }, MEDIA_TIMEOUT_MS);
+  expectAudio(call);
   softphone.onRingChange();
   redraw();
   return true;
+}
+
+/** @param {LocalCall} call */
+function expectAudio(call) {
+  // SIP, ICE and DTLS take about four round trips.
+  setTimeout(() => {
+    const state = call.session.connection?.connectionState ?? 'new';
+    if (softphone.call === call && ['new', 'connecting'].includes(state)) warn(say('phone_no_audio'));
+  }, MEDIA_TIMEOUT_MS + 4 * store.link.latency);
 }
 
 export const hangUp = () => softphone.call?.session.terminate(isConnected() ? undefined : { status_code: 486 });
@@ -88,6 +105,7 @@ export const hangUp = () => softphone.call?.session.terminate(isConnected() ? un
 export function toggleMute() {
   if (isMuted()) softphone.call?.session.unmute();
   else softphone.call?.session.mute();
+  checkpoint();
   redraw();
 }
 
@@ -107,22 +125,36 @@ export function restoreSoftphone() {
   if (!isSupported) return;
   navigator.mediaDevices.addEventListener('devicechange', listDevices);
   window.addEventListener('beforeunload', (event) => softphone.call && event.preventDefault());
-  window.addEventListener('pagehide', () => userAgent?.stop());
-  if (localStorage.getItem('phone') === 'here') enable();
+  window.addEventListener('pagehide', detach);
+  window.addEventListener('pageshow', ({ persisted }) => persisted && activateIfEnabled());
+  activateIfEnabled();
 }
 
-export async function enable() {
-  const activation = {};
-  softphone.activation = activation;
+const activateIfEnabled = () => !softphone.activation && localStorage.getItem('phone') === 'here' && activate(false);
+
+/** Starts the softphone, and takes it over with its call from any other tab. */
+export function enable() {
   localStorage.setItem('phone', 'here');
+  return activate(true);
+}
+
+/** @param {boolean} takesOver */
+async function activate(takesOver) {
+  const activation = {};
+  Object.assign(softphone, { activation, isElsewhere: false });
   redraw();
   try {
     await openMicrophone();
     const [library, account] = await Promise.all([import('../jssip.js'), renew(), listDevices(), openSpeaker()]);
-    if (softphone.activation !== activation) return;
+    extension = account.extension;
+    const release = await acquire(extension, takesOver, standBy);
+    if (softphone.activation !== activation) return release?.();
+    if (!release) return standBy();
+    unlock = release;
     register(library.default, account);
     timers = [
       setInterval(updateMeters, METER_MS),
+      setInterval(checkpoint, KEEPALIVE_MS),
       // A failed renewal is repeated when the registration fails.
       setInterval(() => renew().catch(() => {}), account.lasts_ms / 2),
       // CRLF keep-alive (RFC 5626 §3.5.1), which detects a failed node.
@@ -130,10 +162,36 @@ export async function enable() {
     ];
   } catch (error) {
     if (softphone.activation === activation) stop();
-    report(error);
+    if (error instanceof Silent || (error instanceof Refused && error.isTransient)) setTimeout(activateIfEnabled, RETRY_MS);
+    else report(error);
   } finally {
     if (!softphone.activation) closeMicrophone();
   }
+}
+
+/** Leaves the softphone to another tab, for as long as that exists. */
+function standBy() {
+  detach();
+  softphone.isElsewhere = true;
+  released(extension).then(() => {
+    softphone.isElsewhere = false;
+    activateIfEnabled();
+    redraw();
+  });
+}
+
+/** Stops the softphone, but sends no BYE in an answered call: the next page continues it. */
+function detach() {
+  if (userAgent && savedCall(extension)) {
+    clearCall();
+    userAgent.transport.disconnect();
+  }
+  stop();
+}
+
+function checkpoint() {
+  const { call } = softphone;
+  if (call && isConnected()) saveCall(extension, { ...call.saved, since: call.since, isMuted: isMuted() });
 }
 
 /** Switches to the desk phone, which ends any softphone call. */
@@ -147,6 +205,8 @@ export function stop() {
   timers.forEach(clearInterval);
   userAgent?.stop();
   userAgent = null;
+  unlock?.();
+  unlock = null;
   closeMicrophone();
   redraw();
 }
@@ -167,7 +227,7 @@ async function renew() {
 }
 
 /** @param {typeof import('../jssip.js').default} JsSIP @param {SipAccount} account */
-function register(JsSIP, { servers, extension, domain, login, password }) {
+function register(JsSIP, { servers, domain, login, password }) {
   // Firefox delays a WebSocket by up to 60 s after repeated failures with the same address and path. The PBX ignores
   // the path, so each retry has its own, and only the recovery interval below applies.
   class Socket extends JsSIP.WebSocketInterface {
@@ -176,11 +236,15 @@ function register(JsSIP, { servers, extension, domain, login, password }) {
       this._url = new URL(`/${Date.now()}`, this._url).href;
     }
   }
+  const saved = savedCall(extension);
   const own = new JsSIP.UA({
     sockets: servers.map((url, index) => ({ socket: new Socket(url), weight: servers.length - index })),
     uri: `sip:${extension}@${domain}`,
     authorization_user: login,
     password,
+    contact_uri: saved?.contact,
+    instance_id: saved?.instance,
+    register: false,
     register_expires: 120,
     // The PBX probes the dialog itself.
     session_timers: false,
@@ -188,6 +252,7 @@ function register(JsSIP, { servers, extension, domain, login, password }) {
     connection_recovery_min_interval: 1,
     connection_recovery_max_interval: 4,
   });
+  own.on('connected', () => resumeOrRegister(own));
   own.on('registered', redraw);
   own.on('unregistered', redraw);
   own.on('registrationFailed', async () => {
@@ -195,45 +260,88 @@ function register(JsSIP, { servers, extension, domain, login, password }) {
     await renew().catch(() => {});
     if (own === userAgent && own.isConnected()) own.register();
   });
-  own.on('newRTCSession', onInvite);
+  own.on('newRTCSession', (invitation) => onInvite(own, invitation));
   userAgent = own;
   own.start();
 }
 
-/** @param {Invitation} invitation */
-function onInvite({ originator, session, request }) {
-  if (originator !== 'remote') return;
+/**
+ * A saved call comes first. The PBX takes a new registration for a reboot, and would probe a dialog that we lack.
+ * @param {UserAgent} own
+ */
+function resumeOrRegister(own) {
+  if (own !== userAgent || !own.isConnected()) return;
+  const saved = !softphone.call && savedCall(extension);
+  if (!saved || !microphone) return own.register();
+  // `onInvite` readdresses the request.
+  const session = own.call(extension, { mediaStream: microphone, pcConfig: { iceServers } });
+  if (saved.isMuted) session.mute();
+  // JsSIP adds the track only later.
+  for (const track of microphone.getTracks()) track.enabled = !saved.isMuted;
+  session.on('accepted', () => own.register());
+  session.on('failed', () => setTimeout(resumeOrRegister, savedCall(extension) ? RETRY_MS : 0, own));
+}
+
+/** @param {UserAgent} own @param {Invitation} invitation */
+function onInvite(own, { originator, session, request }) {
   if (softphone.call) return session.terminate({ status_code: 486 });
-  const name = session.remote_identity.display_name || session.remote_identity.uri.user;
-  softphone.call = { session, name, isAnswered: false, isTracked: false, since: Date.now() };
-  session.on('peerconnection', ({ peerconnection }) => {
-    peerconnection.addEventListener('track', ({ track }) => {
-      const stream = new MediaStream([track]);
-      player.srcObject = stream;
-      levels.heard = levelMeter(stream);
-    });
-  });
-  // The PBX is ICE-lite and learns our address from the connectivity checks, so one candidate suffices.
-  session.on('icecandidate', ({ ready }) => ready());
-  session.on('accepted', redraw);
-  session.on('ended', ({ cause }) => onEnded(session, cause));
-  session.on('failed', ({ cause }) => onEnded(session, cause));
-  if (/answer-after=0/.test(request.getHeader('Call-Info') ?? '')) answer();
+  const resumed = originator === 'local' && savedCall(extension);
+  const saved = resumed || {
+    ...dialogOf(request),
+    contact: String(own.contact.uri),
+    instance: own.configuration.instance_id,
+    name: session.remote_identity.display_name || session.remote_identity.uri.user,
+    since: Date.now(),
+    isMuted: false,
+  };
+  softphone.call = { session, saved, name: saved.name, isAnswered: Boolean(resumed), isTracked: false, since: saved.since };
+  watchSession(session);
+  if (resumed) {
+    continueDialog(request, saved);
+    saveCall(extension, saved);
+    expectAudio(softphone.call);
+  } else if (/answer-after=0/.test(request.getHeader('Call-Info') ?? '')) answer();
   else startRinging();
   softphone.onRingChange();
   redraw();
 }
 
-/** @param {Session} session @param {string} cause */
-function onEnded(session, cause) {
+/** @param {Session} session */
+function watchSession(session) {
+  /** @param {RTCTrackEvent} event */
+  const play = ({ track }) => {
+    const stream = new MediaStream([track]);
+    player.srcObject = stream;
+    levels.heard = levelMeter(stream);
+  };
+  session.connection?.addEventListener('track', play);
+  session.on('peerconnection', ({ peerconnection }) => peerconnection.addEventListener('track', play));
+  // The PBX is ICE-lite and learns our address from the connectivity checks, so one candidate suffices.
+  session.on('icecandidate', ({ ready }) => ready());
+  session.on('accepted', () => {
+    checkpoint();
+    redraw();
+  });
+  session.on('ended', (ending) => onEnded(session, ending, false));
+  session.on('failed', (ending) => onEnded(session, ending,
+    ending.cause === 'Connection Error' || TRANSIENT_STATUSES.includes(ending.message?.status_code ?? 0)));
+}
+
+/** @param {Session} session @param {Ending} ending @param {boolean} mayResume */
+function onEnded(session, { cause }, mayResume) {
   if (softphone.call?.session !== session) return;
+  if (!mayResume) forgetCall(extension);
+  if (MEDIA_FAILURES.includes(cause)) warn(say('phone_no_audio'));
+  clearCall();
+}
+
+function clearCall() {
   softphone.call = null;
   stopRinging();
   player.srcObject = null;
   levels.heard = silence;
   // The next call reuses the track, and must not start muted.
   for (const track of microphone?.getTracks() ?? []) track.enabled = true;
-  if (MEDIA_FAILURES.includes(cause)) warn(say('phone_no_audio'));
   softphone.onRingChange();
   redraw();
 }

@@ -8,7 +8,7 @@ import { render } from '../vendor/preact.js';
 
 /** Queues change without an event for the agent, and a silent node has to be detected. */
 export const POLL_MS = 2000;
-export const OFFLINE_MS = POLL_MS + 1500;
+const OFFLINE_MS = POLL_MS + 1500;
 const NOTICE_MS = 8000;
 
 export const store = {
@@ -25,8 +25,10 @@ let root = () => null;
 /** Reads the page's state. */
 let load = async () => {};
 let isRenderDue = false;
-let isRefreshDue = false;
-let isRefreshing = false;
+let lastRefresh = Promise.resolve();
+let isRefreshQueued = false;
+/** The last command, until the screen shows its effect. @type {{text: string, result: Promise<boolean>} | null} */
+let pending = null;
 let noticeTimer = 0;
 
 /** @param {typeof root} component */
@@ -62,21 +64,22 @@ export const hasFocus = (id) => document.activeElement?.id === id;
 /** The cluster's time in milliseconds. @param {Desk} desk */
 export const now = (desk) => Date.parse(desk.at) + Date.now() - store.receivedAt;
 
+export const isOffline = () => Date.now() - store.receivedAt >= OFFLINE_MS + store.link.latency;
+
 /** Reloads the state. Events that arrive meanwhile are coalesced into one more read. */
-export async function refresh() {
-  isRefreshDue = true;
-  if (isRefreshing) return;
-  isRefreshing = true;
-  while (isRefreshDue) {
-    isRefreshDue = false;
+export function refresh() {
+  if (isRefreshQueued) return lastRefresh;
+  isRefreshQueued = true;
+  lastRefresh = lastRefresh.then(async () => {
+    isRefreshQueued = false;
     try {
       await load();
     } catch (error) {
       if (error instanceof Refused && error.status === 401) await loseToken(store.link.node);
       else if (!(error instanceof Silent)) warn(describe(error));
     }
-  }
-  isRefreshing = false;
+  });
+  return lastRefresh;
 }
 
 /** Shows a notice for a few seconds. @param {string} text */
@@ -115,8 +118,17 @@ export async function attempt(request) {
   }
 }
 
-/** @param {Command} command */
-export const send = (command) => attempt(() => store.link.command(command));
+/** Ignores a repetition until the screen shows the effect, which is late on a slow link. @param {Command} command */
+export function send(command) {
+  const text = JSON.stringify(command);
+  if (pending?.text === text) return pending.result;
+  const own = { text, result: attempt(() => store.link.command(command)) };
+  pending = own;
+  own.result.then((isDone) => (isDone ? lastRefresh : undefined)).then(() => {
+    if (pending === own) pending = null;
+  });
+  return own.result;
+}
 
 /** @param {string} to */
 export function dial(to) {

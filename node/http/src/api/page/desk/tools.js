@@ -1,10 +1,11 @@
-// The tabs beside the workspace: directory, customer search, call history, voicemail and FAQ.
+// The tabs beside the workspace: directory, customer search, history, voicemail and FAQ.
 
 import { say } from '../say.js';
+import { AgentHistoryTab, loadAgentHistory } from './agent-history.js';
 import { CustomersTab, DialButton, clearCustomers } from './customers.js';
 import { DirectoryTab, directory } from './directory.js';
 import { FaqTab, faq } from './faq.js';
-import { HistoryTab, loadHistory } from './history.js';
+import { threads } from './inbox.js';
 import { focus, redraw } from './store.js';
 import { Icon, html } from './ui.js';
 import { VoicemailTab, stopPlayback, voicemail } from './voicemail.js';
@@ -16,13 +17,15 @@ const PRESENCE_MS = 5000;
 const TABS = {
   directory: { icon: 'book-user', view: DirectoryTab, load: () => directory.load() },
   customers: { icon: 'user-search', view: CustomersTab },
-  history: { icon: 'clock', view: (desk) => HistoryTab((number) => DialButton(desk, number)), load: () => loadHistory() },
+  history: { icon: 'clock', view: (desk) => AgentHistoryTab(desk), load: () => loadAgentHistory() },
   voicemail: { icon: 'voicemail', view: (desk) => VoicemailTab((number) => DialButton(desk, number)), load: () => voicemail.load() },
   faq: { icon: 'book-open', view: FaqTab, load: () => faq.load() },
 };
 
 let active = 'directory';
 let loadedAt = 0;
+/** The agent's conversations at the last sync. @type {string[]} */
+let threadIds = [];
 
 /** @param {string} name @param {string} [field] The element to focus. */
 export function openTab(name, field) {
@@ -49,9 +52,10 @@ export function syncTools(desk, previous) {
   const mayReorder = !document.hidden && !document.querySelector('#tool .list:hover');
   const isDue = {
     directory: mayReorder && (Date.now() - loadedAt >= PRESENCE_MS || desk.state !== previous?.state),
-    history: hasCallChanged && previous?.call,
+    history: (hasCallChanged && previous?.call) || threadIds.some((id) => !threads.has(id)),
     voicemail: desk.new_voicemail !== previous?.new_voicemail,
   }[active];
+  threadIds = [...threads.keys()];
   if (isDue || !previous) load();
 }
 

@@ -26,6 +26,8 @@ export type Review = api.Recording & { review: object };
 export type Destination = Partial<api.DeskDestination> & Pick<api.DeskDestination, 'kind' | 'name' | 'to'>;
 export type Directory = api.DeskDirectory;
 export type PastCall = api.DeskPastCall & { kind: 'in' | 'out' | 'missed' };
+export type SearchPage = api.SearchPage;
+export type AgentScript = api.DeskScript;
 export type Voicemail = api.Message;
 export type Portal = api.Portal;
 export type PortalCall = api.PortalCall;
@@ -49,8 +51,6 @@ export interface Action {
   name: string;
   key: string;
   icon?: string;
-  /** It only moves the focus, so it needs no guard against stray typing. */
-  isHarmless?: boolean;
   tone?: 'go' | 'stop' | 'main' | 'active';
   stages: Stage[];
   /** The command that `Desk.can` must list. */

@@ -4,6 +4,7 @@ import { say } from '../say.js';
 import htm from '../vendor/htm.js';
 import icons from '../vendor/lucide.js';
 import { h } from '../vendor/preact.js';
+import { ariaKey, keyName } from './shortcuts.js';
 
 export const html = htm.bind(h);
 
@@ -23,25 +24,22 @@ export const submitting = (handler) => (/** @type {Event} */ event) => {
 /** The shortcut of a list item. @param {number} index */
 export const digit = (index) => (index < 9 ? String(index + 1) : undefined);
 
-/** @param {string} key @returns {string} */
-export const keyName = (key) => (key === ' ' ? say('space') : key);
-
 /** @param {string} name */
 export const Icon = (name) =>
   html`<svg viewBox="0 0 24 24" aria-hidden="true">${icons[name].map(([tag, props]) => h(tag, props))}</svg>`;
 
-/** @param {string | undefined} key */
-export const Key = (key) => key && html`<kbd aria-hidden="true">${keyName(key)}</kbd>`;
+/** @param {string | undefined} key @param {boolean} [isBare] It needs no modifier. */
+export const Key = (key, isBare) => key && html`<kbd aria-hidden="true">${isBare ? key : keyName(key)}</kbd>`;
 
 /**
  * @param {string} label
  * @param {() => unknown} onClick
- * @param {{id?: string, icon?: string, key?: string, tone?: string, pressed?: boolean}} options
+ * @param {{id?: string, icon?: string, key?: string, isBare?: boolean, tone?: string, pressed?: boolean}} options
  */
-export const Button = (label, onClick, { id, icon, key, tone, pressed } = {}) => html`
+export const Button = (label, onClick, { id, icon, key, isBare, tone, pressed } = {}) => html`
   <button type="button" key=${id} id=${id} class=${tone} aria-pressed=${pressed}
-    aria-keyshortcuts=${key === ' ' ? 'Space' : key} onClick=${onClick}>
-    ${icon && Icon(icon)}<span>${label}</span>${Key(key)}
+    aria-keyshortcuts=${key && !isBare ? ariaKey(key) : key} onClick=${onClick}>
+    ${icon && Icon(icon)}<span>${label}</span>${Key(key, isBare)}
   </button>`;
 
 /** @param {string} icon @param {string} label @param {() => unknown} onClick */
