@@ -1,5 +1,7 @@
 //! Charts as inline SVG: bars and lines over one axis that includes zero.
 
+use std::f64::consts::SQRT_2;
+
 use serde::{Serialize, Serializer};
 
 /// The plot area within the 1100 × 240 view box.
@@ -11,6 +13,10 @@ const HEIGHT: f64 = 200.0;
 const STEPS: u8 = 4;
 /// Labels that fit on the horizontal axis.
 const LABELS_MAX: usize = 12;
+/// The same if they are slanted.
+const SLANTED_LABELS_MAX: usize = 60;
+/// The length at which a slanted label is cut.
+const SLANTED_WIDTH_MAX: f64 = 170.0;
 /// The mean width of a Latin letter in a label.
 const LETTER_WIDTH: f64 = 6.5;
 
@@ -92,6 +98,7 @@ pub struct Chart {
     labels: Vec<String>,
     series: Vec<Series>,
     is_percent: bool,
+    is_categorical: bool,
 }
 
 impl Chart {
@@ -102,6 +109,7 @@ impl Chart {
             labels: labels.to_vec(),
             series,
             is_percent: false,
+            is_categorical: false,
         }
     }
 
@@ -111,6 +119,24 @@ impl Chart {
             is_percent: true,
             ..self
         }
+    }
+
+    /// Slants labels that do not fit, instead of skipping some: a reader cannot infer a name from its neighbours.
+    pub fn categorical(self) -> Self {
+        Self {
+            is_categorical: true,
+            ..self
+        }
+    }
+
+    /// The length of the longest label, if they are slanted.
+    fn slanted_width(&self) -> Option<f64> {
+        let widths = self
+            .labels
+            .iter()
+            .map(|label| label.chars().map(letter_width).sum::<f64>());
+        let widest = widths.fold(0.0, f64::max);
+        (self.is_categorical && widest > self.slot()).then_some(widest.min(SLANTED_WIDTH_MAX))
     }
 
     fn html(&self) -> String {
@@ -125,8 +151,9 @@ impl Chart {
             let (colour, name) = (series.colour.css(), escape(&series.name));
             html += &format!(r#"<span><i style="border-top:{border} {colour}"></i>{name}</span>"#);
         }
+        let height = 240.0 + self.slanted_width().unwrap_or(0.0) / SQRT_2;
         html += &format!(
-            r#"</figcaption><svg viewBox="0 0 1100 240" role="img" aria-label="{title}">"#
+            r#"</figcaption><svg viewBox="0 0 1100 {height:.0}" role="img" aria-label="{title}">"#
         );
         let axis = self.axis();
         html += &self.axes(axis);
@@ -208,20 +235,44 @@ impl Chart {
         for step in 0..=STEPS {
             let value = axis.low + (axis.high - axis.low) / f64::from(STEPS) * f64::from(step);
             let y = axis.y(value);
+            // The margin has room for six digits.
+            let value = if value.abs() < 1e6 {
+                value.to_string()
+            } else {
+                format!("{}M", value / 1e6)
+            };
             svg += &format!(r#"<path class="grid" d="M{LEFT} {y:.1}h{WIDTH}"/>"#);
             svg += &format!(
                 r#"<text x="{LEFT}" y="{y:.1}" dx="-8" dy="4" text-anchor="end">{value}{unit}</text>"#
             );
         }
-        let every = self.labels.len().div_ceil(LABELS_MAX).max(1);
+        svg + &self.label_texts()
+    }
+
+    fn label_texts(&self) -> String {
+        let (mut svg, slanted) = (String::new(), self.slanted_width());
+        let most = if self.is_categorical {
+            SLANTED_LABELS_MAX
+        } else {
+            LABELS_MAX
+        };
+        let every = self.labels.len().div_ceil(most).max(1);
         for (index, label) in self.labels.iter().enumerate().step_by(every) {
-            let (x, label) = (
-                self.centre(index),
-                escape(&shorten(label, self.slot() * every as f64)),
-            );
-            svg += &format!(
-                r#"<text x="{x:.1}" y="{BOTTOM}" dy="20" text-anchor="middle">{label}</text>"#
-            );
+            let x = self.centre(index);
+            let (width, placement) = match slanted {
+                Some(width) => (
+                    width.min(x * SQRT_2 - 2.0 * LETTER_WIDTH),
+                    format!(
+                        r#"dx="-6" dy="12" text-anchor="end" transform="rotate(-45 {x:.1} {BOTTOM})""#
+                    ),
+                ),
+                None => (
+                    self.slot() * every as f64,
+                    r#"dy="20" text-anchor="middle""#.to_owned(),
+                ),
+            };
+            let label = escape(&shorten(label, width));
+            svg += &format!(r#"<text x="{x:.1}" y="{BOTTOM}" {placement}>{label}</text>"#);
         }
         svg
     }
@@ -334,15 +385,19 @@ impl Axis {
 fn shorten(label: &str, width: f64) -> String {
     let mut used = 0.0;
     let fits = |letter: &char| {
-        used += if letter.is_ascii() {
-            LETTER_WIDTH
-        } else {
-            2.0 * LETTER_WIDTH
-        };
+        used += letter_width(*letter);
         used <= width
     };
     let start: String = label.chars().take_while(fits).collect();
     if start == label { start } else { start + "…" }
+}
+
+fn letter_width(letter: char) -> f64 {
+    if letter.is_ascii() {
+        LETTER_WIDTH
+    } else {
+        2.0 * LETTER_WIDTH
+    }
 }
 
 fn escape(text: &str) -> String {
@@ -391,6 +446,15 @@ mod tests {
             r#"x="562.00" y="162.0" width="32.00" height="50.0""#,
         ] {
             assert!(html.contains(bar), "{html}");
+        }
+    }
+
+    #[test]
+    fn every_category_has_its_label() {
+        let labels: Vec<String> = (0..30).map(|agent| format!("agent {agent}")).collect();
+        let html = Chart::new("", &labels, Vec::new()).categorical().html();
+        for label in labels {
+            assert!(html.contains(&format!(">{label}</text>")), "{html}");
         }
     }
 

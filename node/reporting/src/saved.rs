@@ -200,8 +200,13 @@ impl SavedReport<'_> {
                 rows().map(|row| row.get(column)?.as_f64()),
             )
         });
-        (!labels.is_empty() && !columns.is_empty())
-            .then(|| Chart::new(title, &labels, series.collect()))
+        let chart = Chart::new(title, &labels, series.collect());
+        let chart = if mark == Mark::Line {
+            chart
+        } else {
+            chart.categorical()
+        };
+        (!labels.is_empty() && !columns.is_empty()).then_some(chart)
     }
 }
 
