@@ -37,8 +37,10 @@ pub const CURSOR_GAPS: usize = 40;
 pub const GAP_LIFETIME: Duration = Duration::from_secs(86_400);
 /// A download that looks truncated is accepted once its length has been stable for this long.
 pub const TRUNCATION_TIMEOUT: Duration = Duration::from_secs(900);
-/// An encoded e-mail; it fits 25 MB of attachments in base64. Larger ones are set aside, as for the next three limits.
+/// An encoded e-mail; it fits 25 MB of attachments in base64. Only the beginning of a larger one is read.
 pub const EMAIL_BYTES: u32 = 36 << 20;
+/// That beginning. The text precedes the attachments.
+pub const EMAIL_PREFIX_BYTES: u32 = 1 << 20;
 /// The header section of a MIME part.
 pub const HEADER_BYTES: usize = 256 << 10;
 /// A subject, name or other header value; a longer one is truncated.
@@ -47,7 +49,13 @@ pub const LABEL_BYTES: usize = 1 << 10;
 pub const MIME_PARTS: usize = 200;
 /// Nested multiparts; each level scans its content again.
 pub const MIME_DEPTH: usize = 20;
-/// An HTML body. A larger one becomes an attachment.
+/// The stored text of a message, and its HTML.
+pub const BODY_BYTES: usize = 256 << 10;
+/// Notices about the MIME parts of one e-mail. They count towards the size of its metadata.
+pub const NOTICES: usize = 4;
+/// The file name in an image's placeholder, which HTML can repeat without limit.
+pub const IMAGE_NAME_BYTES: usize = 64;
+/// An HTML body, without pasted images. A larger one is shortened and attached.
 pub const HTML_BYTES: usize = 4 << 20;
 /// Nested HTML elements. Deeper tags are dropped, and their text is kept.
 pub const HTML_DEPTH: usize = 100;
@@ -55,6 +63,19 @@ pub const HTML_DEPTH: usize = 100;
 pub const REFERENCES: u32 = 20;
 /// A sender gets at most one auto-reply in this period, which ends loops with unmarked responders.
 pub const AUTO_REPLY_INTERVAL_MS: u64 = 86_400_000;
+
+/// Without a `start_date`, the first connection queues the unread mail of two weeks.
+pub const DEFAULT_START_MS: u64 = 14 * 86_400_000;
+/// Mail that arrived within an hour before the first connection counts as new, and gets the auto-reply.
+pub const FRESH_MAIL_MS: u64 = 3_600_000;
+/// Messages whose metadata a background pass fetches at once.
+pub const PASS_BATCH: usize = 200;
+/// How long a background pass runs before the connector checks for new mail.
+pub const PASS_SLICE: Duration = Duration::from_secs(1);
+/// How often a paused pass checks whether it can continue.
+pub const PASS_POLL: Duration = Duration::from_secs(5);
+/// Downloads of one message, over about two minutes, after which a pass moves on.
+pub const PASS_ATTEMPTS: u32 = 8;
 
 /// A request to the connector API; larger ones get 413.
 pub const REQUEST_BYTES: usize = 16 << 20;

@@ -1,9 +1,13 @@
 //! E-mail: attachments stay byte-identical, HTML has no active content, and output is linear in the input.
 
+#[path = "../../../node/channels/src/email/encoding.rs"]
+mod encoding;
 #[path = "../../../node/channels/src/email/html.rs"]
 mod html;
 #[path = "../../../node/channels/src/email/mime.rs"]
 mod mime;
+#[path = "../../../node/channels/src/email/tnef.rs"]
+mod tnef;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 
@@ -19,19 +23,20 @@ const EXPANSION: usize = 6;
 
 pub fn markup(input: &[u8]) {
     let source = String::from_utf8_lossy(input);
-    let body = html::sanitise(&source);
+    let body = html::sanitise(&source, |_| None);
     check_body(&body, source.len());
     let clean = body.html.expect("HTML");
     // The tokeniser normalises line ends, except those written as character references.
     let expected = clean.replace("\r\n", "\n").replace('\r', "\n");
-    assert_eq!(html::sanitise(&clean).html, Some(expected));
+    assert_eq!(html::sanitise(&clean, |_| None).html, Some(expected));
 }
 
 pub fn message(input: &[u8]) {
     if let Ok((body, files)) = decode(input) {
         check_body(&body, input.len());
         assert!(files.len() <= limits::MIME_PARTS);
-        assert!(files.iter().map(|file| file.bytes.len()).sum::<usize>() <= input.len());
+        // A forwarded message and a damaged `winmail.dat` in it are kept beside their content.
+        assert!(files.iter().map(|file| file.bytes.len()).sum::<usize>() <= 3 * input.len());
         for label in files.iter().flat_map(|file| [&file.name, &file.media_type]) {
             assert!(
                 (1..=limits::LABEL_BYTES).contains(&label.len()),
@@ -40,12 +45,16 @@ pub fn message(input: &[u8]) {
             assert!(!label.contains(char::is_control), "{label:?}");
         }
     }
-    round_trip(input);
+    if tnef::unpack(input).is_none() {
+        round_trip(input);
+    }
 }
 
 fn decode(raw: &[u8]) -> Result<(Body, Vec<File>), String> {
     let (header, body) = mime::split(raw)?;
-    mime::decode(&header, body)
+    let content = mime::decode(&header, body);
+    assert!(content.notices.len() <= limits::NOTICES);
+    Ok((content.body, content.files))
 }
 
 /// Attaches the input in the transfer encoding that its length selects.

@@ -46,7 +46,8 @@ struct Output {
     open: Vec<(&'static str, Option<String>)>,
 }
 
-pub(super) fn sanitise(source: &str) -> Body {
+/// `image_name` gives the attachment that the URL of an image stands for.
+pub(super) fn sanitise(source: &str, mut image_name: impl FnMut(&str) -> Option<String>) -> Body {
     let mut emitter = DefaultEmitter::<()>::default();
     emitter.naively_switch_states(true);
     let (mut output, mut is_hidden) = (Output::default(), false);
@@ -55,7 +56,7 @@ pub(super) fn sanitise(source: &str) -> Body {
             Token::StartTag(tag) => {
                 let name = String::from_utf8_lossy(&tag.name);
                 is_hidden = HIDDEN.contains(&&*name);
-                output.start(&name, &tag);
+                output.start(&name, &tag, &mut image_name);
             }
             Token::EndTag(tag) => {
                 is_hidden = false;
@@ -86,7 +87,12 @@ pub(super) fn escape(text: &str) -> String {
 }
 
 impl Output {
-    fn start(&mut self, name: &str, tag: &StartTag<()>) {
+    fn start(
+        &mut self,
+        name: &str,
+        tag: &StartTag<()>,
+        image_name: &mut impl FnMut(&str) -> Option<String>,
+    ) {
         let attribute = |wanted: &str| {
             let (_, value) = tag
                 .attributes
@@ -101,7 +107,9 @@ impl Output {
                 self.text.push('\n');
             }
             "img" => self.characters(
-                &attribute("alt")
+                &attribute("src")
+                    .and_then(|url| image_name(&url))
+                    .or_else(|| attribute("alt"))
                     .map_or_else(|| "[image]".to_owned(), |alt| format!("[image: {alt}]")),
             ),
             "td" | "th" => self.space(),

@@ -1,0 +1,157 @@
+//! Transfer encodings, charsets and encoded words, as mail software really writes them (RFC 2045, RFC 2047).
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
+use mail_parser::decoders::base64::base64_decode;
+use mail_parser::decoders::charsets::map::charset_decoder;
+
+/// Enough text to detect its encoding.
+const SAMPLE_BYTES: usize = 64 << 10;
+
+pub(super) fn lines(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+    bytes.split_inclusive(|byte| *byte == b'\n')
+}
+
+/// Decodes the leading lines of base64, and returns the rest, such as a footer that a gateway has appended.
+pub(super) fn base64_prefix(encoded: &[u8]) -> (Vec<u8>, &[u8]) {
+    let is_data = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/' | b'=');
+    let (mut length, mut width, mut may_end, mut after_blank) = (0, 0, false, false);
+    for line in lines(encoded) {
+        let text = line.trim_ascii();
+        // Prose without punctuation is valid base64, so spaces are tolerated only within the data.
+        let is_valid = text
+            .iter()
+            .all(|byte| is_data(byte) || !may_end && byte.is_ascii_whitespace());
+        if !is_valid || after_blank && !text.len().is_multiple_of(4) {
+            break;
+        }
+        length += line.len();
+        width = text.len().max(width);
+        may_end = text.len() < width || text.ends_with(b"=");
+        after_blank = may_end && text.is_empty();
+    }
+    let (valid, rest) = encoded.split_at(length);
+    base64_decode(valid).map_or((Vec::new(), encoded), |bytes| (bytes, rest))
+}
+
+/// Repairs what the header parser would misread: a file name folded after its `=`, and split characters.
+pub(super) fn repair_header(header: &str) -> String {
+    let (mut unfolded, mut is_mime, mut awaits_value) = (String::new(), false, false);
+    for mut line in header.split_inclusive('\n') {
+        let lower = line.trim_end().to_ascii_lowercase();
+        if !line.starts_with([' ', '\t']) {
+            is_mime = lower.starts_with("content-");
+        } else if awaits_value && !lower.is_empty() {
+            unfolded.truncate(unfolded.trim_end().len());
+            line = line.trim_start();
+        }
+        awaits_value = is_mime && (lower.ends_with("name=") || lower.ends_with("*="));
+        unfolded.push_str(line);
+    }
+    join_encoded_words(&unfolded)
+}
+
+/// Joins adjacent encoded words of one charset, if that restores a character.
+fn join_encoded_words(mut rest: &str) -> String {
+    let mut output = String::new();
+    while let Some(start) = rest.find("=?") {
+        let (before, run) = rest.split_at(start);
+        output.push_str(before);
+        let Some((charset, mut joined, after)) = encoded_word(run) else {
+            output.push('=');
+            rest = run.split_at(1).1;
+            continue;
+        };
+        let errors = |bytes: &[u8]| {
+            decode_text(bytes, Some(charset))
+                .matches(char::REPLACEMENT_CHARACTER)
+                .count()
+        };
+        let mut separate = errors(&joined);
+        rest = after;
+        while let Some((next, bytes, after)) = encoded_word(rest.trim_start())
+            && next.eq_ignore_ascii_case(charset)
+        {
+            separate += errors(&bytes);
+            joined.extend(bytes);
+            rest = after;
+        }
+        if errors(&joined) < separate {
+            output += &format!("=?{charset}?B?{}?=", STANDARD.encode(joined));
+        } else {
+            output.push_str(run.split_at(run.len() - rest.len()).0);
+        }
+    }
+    output + rest
+}
+
+/// The charset and bytes of a leading encoded word, and the text after it.
+fn encoded_word(text: &str) -> Option<(&str, Vec<u8>, &str)> {
+    let (charset, rest) = text.strip_prefix("=?")?.split_once('?')?;
+    let (encoding, rest) = rest.split_once('?')?;
+    let (payload, rest) = rest.split_once('?')?;
+    let bytes = match encoding {
+        "b" | "B" => base64_decode(payload.as_bytes())?,
+        "q" | "Q" => quoted_printable(payload.replace('_', "=20").as_bytes()),
+        _ => return None,
+    };
+    Some((charset, bytes, rest.strip_prefix('=')?))
+}
+
+/// Keeps invalid escapes and 8-bit characters, which libraries reject or drop (RFC 2045 §6.7).
+pub(super) fn quoted_printable(encoded: &[u8]) -> Vec<u8> {
+    let mut decoded = Vec::with_capacity(encoded.len());
+    for line in lines(encoded) {
+        let mut rest = line.trim_ascii_end().strip_suffix(b"=").unwrap_or(line);
+        while let Some((&first, tail)) = rest.split_first() {
+            let mut byte = [0];
+            (byte[0], rest) = match tail.split_at_checked(2) {
+                Some((digits, after))
+                    if first == b'=' && hex::decode_to_slice(digits, &mut byte).is_ok() =>
+                {
+                    (byte[0], after)
+                }
+                _ => (first, tail),
+            };
+            decoded.push(byte[0]);
+        }
+    }
+    decoded
+}
+
+/// Detects the encoding if the charset is missing or unknown. `us-ascii` is often claimed for other text.
+pub(super) fn decode_text(bytes: &[u8], charset: Option<&str>) -> String {
+    let charset = charset.unwrap_or_default().to_ascii_lowercase();
+    let declared = charset_decoder(charset.as_bytes()).filter(|_| charset != "us-ascii");
+    let text = if let Some(decode) = declared {
+        decode(bytes)
+    } else if is_iso_2022_jp(bytes) {
+        encoding_rs::ISO_2022_JP.decode(bytes).0.into_owned()
+    } else if charset == "utf-8" || std::str::from_utf8(bytes).is_ok() {
+        String::from_utf8_lossy(bytes).into_owned()
+    } else {
+        let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
+        detector.feed(
+            bytes.get(..SAMPLE_BYTES).unwrap_or(bytes),
+            bytes.len() <= SAMPLE_BYTES,
+        );
+        detector
+            .guess(None, Utf8Detection::Deny)
+            .decode(bytes)
+            .0
+            .into_owned()
+    };
+    text.strip_prefix('\u{feff}')
+        .map(str::to_owned)
+        .unwrap_or(text)
+}
+
+/// It is 7-bit, and so passes for UTF-8 but for its escapes into JIS X 0208.
+fn is_iso_2022_jp(bytes: &[u8]) -> bool {
+    bytes.is_ascii()
+        && bytes.contains(&0x1b)
+        && bytes
+            .windows(3)
+            .any(|three| matches!(three, b"\x1b$B" | b"\x1b$@"))
+}
