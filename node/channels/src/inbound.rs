@@ -1,7 +1,7 @@
 //! Commits an inbound message with its attachments.
 
 use strowger_core::conversation::{
-    Attachment, ConversationChange, ConversationReply, InboundMessage,
+    Attachment, ConversationChange, ConversationReply, InboundMessage, MessageContent,
 };
 use strowger_core::limits::OPEN_CONVERSATIONS;
 use strowger_platform::fault::{OperatorError, code};
@@ -16,9 +16,17 @@ pub(crate) async fn store(
     mut inbound: InboundMessage,
     files: Vec<File>,
 ) -> Result<ConversationReply, ApiError> {
-    if !files.is_empty() {
-        check(context, inbound.clone(), &files)?;
-    }
+    check(context, &inbound, &files)?;
+    attach(context, &mut inbound.content, files).await?;
+    conversation::receive(context, inbound).await
+}
+
+/// Uploads files, and adds them to a body.
+pub(crate) async fn attach(
+    context: &NodeContext,
+    content: &mut MessageContent,
+    files: Vec<File>,
+) -> Result<(), ApiError> {
     for file in files {
         let stored = conversation::upload(
             context,
@@ -28,17 +36,21 @@ pub(crate) async fn store(
             file.bytes.into(),
         )
         .await?;
-        inbound.content.attachments.push(stored);
+        content.attachments.push(stored);
     }
-    conversation::receive(context, inbound).await
+    Ok(())
 }
 
 /// Anticipates a refusal, so that retries do not fill the disk with orphaned uploads.
-fn check(
+pub(crate) fn check(
     context: &NodeContext,
-    mut inbound: InboundMessage,
+    inbound: &InboundMessage,
     files: &[File],
 ) -> Result<(), OperatorError> {
+    if files.is_empty() {
+        return Ok(());
+    }
+    let mut inbound = inbound.clone();
     let open = context
         .state
         .read()

@@ -35,6 +35,13 @@ pub enum InboundRouting {
     },
 }
 
+impl InboundRouting {
+    /// True for spam and history, which have no effect but to be stored.
+    pub fn is_unrouted(&self) -> bool {
+        matches!(self, Self::Spam | Self::History { .. })
+    }
+}
+
 /// A message from an external party.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Inbound")]

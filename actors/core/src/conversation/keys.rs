@@ -24,6 +24,8 @@ pub(crate) enum AliasKind {
     Outbound = 3,
     /// The provider's id of a sent part.
     Part = 4,
+    /// A threading key among imported messages.
+    History = 9,
 }
 
 /// Hashing keeps keys short, and addresses out of them.

@@ -77,6 +77,12 @@ pub fn is_received(
     resolve_alias(rows, &keys::alias(AliasKind::Inbound, party, id)).is_some()
 }
 
+/// True while existing customers are being indexed by e-mail address.
+pub fn is_indexing_emails(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> bool {
+    rows.get(Table::ConversationIndex, &keys::email_backfill(tenant))
+        .is_some()
+}
+
 /// One message.
 pub fn message(rows: &(impl RowsRead + ?Sized), id: MessageId) -> Option<Message> {
     decode_row(&rows.get(Table::ConversationMessage, &keys::message_key(id))?)

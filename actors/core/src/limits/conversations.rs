@@ -44,6 +44,10 @@ pub const SNOOZE_MS_MAX: u64 = 366 * super::DAY_MS;
 pub const MERGED_MESSAGES: u32 = 200;
 /// Conversations that can be merged into one, whose row lists them.
 pub const MERGED_CONVERSATIONS: usize = 50;
+/// Conversations beyond that limit that replies may reopen.
+pub const REOPENED_CONVERSATIONS: usize = 2_000;
+/// Open conversations at which a mailbox's existing mail stops being queued, which leaves room for new mail.
+pub const BACKLOG_CONVERSATIONS: usize = OPEN_CONVERSATIONS / 2;
 /// Unsent messages per account. Further ones are refused.
 pub const OUTBOX_MESSAGES: u64 = 100_000;
 /// Conversations or messages that one command routes, claims or expires. The rest follow in later commands.

@@ -62,10 +62,7 @@ impl DsnReport {
                 ))
             }));
             // Servers truncate what they return.
-            returned_text = mime::decode(&original, body).map_or_else(
-                |_| String::from_utf8_lossy(body).into_owned(),
-                |(body, _)| body.text,
-            );
+            returned_text = mime::decode(&original, body).body.text;
         }
         ids.extend(header.in_reply_to().as_text().map(unbracket));
         let reasons = [field("Diagnostic-Code"), field("Status")]

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 pub(super) struct Cursor {
     /// Identifies the mailbox, folder and UIDVALIDITY to which the UIDs belong.
     pub folder: String,
-    /// The highest UID when the folder was first opened. Read mail up to here is history, and is not imported.
+    /// The highest UID when the folder was first opened. Read mail up to here is not queued.
     pub baseline: u32,
     /// The last UID that was passed.
     pub last: u32,
@@ -20,6 +20,7 @@ pub(super) struct Cursor {
 
 /// What is committed with a message.
 pub(super) struct Position {
+    pub uid: u32,
     /// The encoded cursor.
     pub cursor: String,
     /// The deduplication id of a message without a Message-ID.

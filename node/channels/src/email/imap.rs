@@ -4,6 +4,7 @@
 //! connection, which would look like an expunged message and lose it.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -49,6 +50,7 @@ struct Fetched {
     uid: u32,
     size: Option<u32>,
     is_seen: bool,
+    is_deleted: bool,
     arrived_at: Option<TimeMs>,
     body: Option<Vec<u8>>,
 }
@@ -96,6 +98,8 @@ pub(super) type Refusable<T> = Result<Result<T, String>, String>;
 pub(super) struct ListedMessage {
     pub size: u32,
     pub is_seen: bool,
+    /// It is flagged `\Deleted`, and not expunged yet.
+    pub is_deleted: bool,
     /// Its `INTERNALDATE`.
     pub arrived_at: Option<TimeMs>,
 }
@@ -196,20 +200,65 @@ impl Imap {
         Ok(listing)
     }
 
+    /// The UIDs of the undeleted messages in a range, in ascending order.
+    pub async fn search(
+        &mut self,
+        range: RangeInclusive<u32>,
+        only_unseen: bool,
+    ) -> Result<Vec<u32>, String> {
+        let unseen = if only_unseen { " UNSEEN" } else { "" };
+        let command = format!(
+            "UID SEARCH UID {}:{} UNDELETED{unseen}",
+            range.start(),
+            range.end()
+        );
+        let mut found = Vec::new();
+        let collect = |reply: Reply| {
+            if let Reply::Found(uids) = reply {
+                found.extend(uids.into_iter().filter(|uid| range.contains(uid)));
+            }
+        };
+        self.execute(&command, limits::RESPONSE_TIMEOUT, collect)
+            .await??;
+        found.sort_unstable();
+        Ok(found)
+    }
+
+    /// The metadata of these messages, without those that the server omits or refuses.
+    pub async fn metadata_of(
+        &mut self,
+        uids: &[u32],
+    ) -> Result<BTreeMap<u32, ListedMessage>, String> {
+        let set: Vec<String> = uids.iter().map(u32::to_string).collect();
+        let command = format!("UID FETCH {} {METADATA}", set.join(","));
+        let mut found = BTreeMap::new();
+        let collect = |reply: Reply| {
+            if let Reply::Fetched(fetched) = reply
+                && uids.contains(&fetched.uid)
+            {
+                found.extend(fetched.metadata().map(|listed| (fetched.uid, listed)));
+            }
+        };
+        let _refusal = self
+            .execute(&command, limits::RESPONSE_TIMEOUT, collect)
+            .await?;
+        Ok(found)
+    }
+
     /// The metadata of one message.
     pub async fn metadata(&mut self, uid: u32) -> Refusable<ListedMessage> {
         let pick = |fetched: Fetched| fetched.metadata().filter(|_| fetched.uid == uid);
         self.fetch(uid, METADATA, pick).await
     }
 
-    /// Downloads a message, or only the header of an oversized one.
+    /// Downloads a message, or only the beginning of an oversized one.
     pub async fn download(&mut self, uid: u32, size: u32) -> Refusable<Vec<u8>> {
         let items = match size > limits::EMAIL_BYTES {
-            true => "(UID BODY.PEEK[HEADER]<0.65536>)",
-            false => "(UID BODY.PEEK[])",
+            true => format!("(UID BODY.PEEK[]<0.{}>)", limits::EMAIL_PREFIX_BYTES),
+            false => "(UID BODY.PEEK[])".to_owned(),
         };
         let pick = |fetched: Fetched| fetched.body.filter(|body| !body.is_empty() || size == 0);
-        self.fetch(uid, items, pick).await
+        self.fetch(uid, &items, pick).await
     }
 
     /// An `OK` without data is a refusal: it does not prove that the message was expunged.
@@ -361,6 +410,7 @@ impl Fetched {
         Some(ListedMessage {
             size: self.size?,
             is_seen: self.is_seen,
+            is_deleted: self.is_deleted,
             arrived_at: self.arrived_at,
         })
     }
@@ -373,7 +423,8 @@ impl Fetched {
                 AttributeValue::Rfc822Size(size) => fetched.size = Some(*size),
                 AttributeValue::InternalDate(text) => fetched.arrived_at = internal_date(text),
                 AttributeValue::Flags(flags) => {
-                    fetched.is_seen = flags.iter().any(|flag| flag.eq_ignore_ascii_case("\\Seen"))
+                    let has = |name: &str| flags.iter().any(|flag| flag.eq_ignore_ascii_case(name));
+                    (fetched.is_seen, fetched.is_deleted) = (has("\\Seen"), has("\\Deleted"));
                 }
                 AttributeValue::BodySection { data, .. } => {
                     fetched.body = data.as_deref().map(<[u8]>::to_vec)

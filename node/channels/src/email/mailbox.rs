@@ -9,10 +9,11 @@ use strowger_service::conversation;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use super::backlog::{Backlog, Pending};
+use super::backlog::Backlog;
 use super::cursor::{Cursor, Position};
-use super::imap::{Imap, ListedMessage, Refusable, suggested_backoff};
-use super::import;
+use super::imap::{Imap, ListedMessage, suggested_backoff};
+use super::import::{self, Download, Outcome, Purpose};
+use super::passes::{self, Passes};
 use super::replay::{ErasedSenders, ReplayStatus};
 use super::truncation::SizeCheck;
 use crate::connector::{Connector, Session, reason, with_timeout};
@@ -41,10 +42,17 @@ impl Connector for Receiver {
             session: session.clone(),
             backlog: Backlog::new(cursor),
             sizes: SizeCheck::default(),
+            passes: Passes::load(session),
             committed,
         });
         let mut quiet_listings = 0_u32;
         loop {
+            if session.context.has_level(3) {
+                folder
+                    .passes
+                    .follow_settings(&folder.backlog.cursor)
+                    .await?;
+            }
             let first = folder.backlog.list_from();
             let listing = imap.list(first, &folder.backlog.cursor).await?;
             folder.backlog.update(first, listing);
@@ -52,12 +60,14 @@ impl Connector for Receiver {
             Box::pin(folder.receive_all(&mut imap, &due)).await?;
             folder.commit_cursor().await?;
             folder.update_alarm();
+            let next_pass = folder.passes.run(&mut imap, &folder.backlog.cursor).await?;
             if due.is_empty() {
                 session.report_success();
                 imap.wait(
                     folder
                         .backlog
                         .next_in()
+                        .min(next_pass)
                         .min(RELIST_BACKOFF.delay(quiet_listings)),
                 )
                 .await?;
@@ -89,9 +99,11 @@ async fn resume(session: &Session, imap: &mut Imap) -> Result<Cursor, String> {
         blake3::hash(mailbox.as_bytes()).to_string(),
         imap.uid_validity
     );
-    let stored = conversation::cursor(context, &session.id)
-        .and_then(|text| Cursor::parse(&text))
-        .filter(|cursor| cursor.folder == folder);
+    let previous = conversation::cursor(context, &session.id).and_then(|text| Cursor::parse(&text));
+    let is_same_mailbox = previous
+        .as_ref()
+        .is_some_and(|cursor| cursor.folder.split('/').next() == folder.split('/').next());
+    let stored = previous.filter(|cursor| cursor.folder == folder);
     let is_rewound = conversation::is_rewound(context, &session.id);
     if let Some(cursor) = stored.clone().filter(|_| !is_rewound) {
         return Ok(cursor);
@@ -100,11 +112,15 @@ async fn resume(session: &Session, imap: &mut Imap) -> Result<Cursor, String> {
         .list(imap.highest_uid.max(1), &Cursor::default())
         .await?;
     let highest = listing.highest.max(imap.highest_uid);
+    let is_new = stored.is_none();
     let mut cursor = stored.unwrap_or(Cursor {
         folder,
         baseline: highest,
         ..Cursor::default()
     });
+    if is_new && context.has_level(3) {
+        passes::begin(session, &mut cursor, is_same_mailbox).await?;
+    }
     if is_rewound {
         cursor.replay_to = highest;
     }
@@ -118,6 +134,7 @@ struct Folder {
     session: Session,
     backlog: Backlog,
     sizes: SizeCheck,
+    passes: Passes,
     /// The cursor that this node last committed or loaded.
     committed: String,
 }
@@ -129,11 +146,17 @@ impl Folder {
             while let Some(oldest) = self.backlog.make_room() {
                 self.give_up(oldest).await?;
             }
+            let listed = self.backlog.pending.get(&uid).and_then(|one| one.listed);
+            if listed.is_some_and(|listed| self.is_unwanted(listed)) {
+                self.backlog.complete(uid);
+                continue;
+            }
             let Some(pending) = self.backlog.pending.get_mut(&uid) else {
                 continue;
             };
             let started = Instant::now();
-            let downloaded = download(imap, uid, pending, &mut self.sizes).await;
+            let check = |raw: &[u8], size| self.sizes.check(raw, size, &mut pending.short);
+            let downloaded = Download::fetch(imap, uid, listed, check).await;
             let (error, is_connected) = match downloaded {
                 Ok(Ok(message)) => {
                     if Box::pin(self.store(uid, message, &mut erased)).await? {
@@ -156,37 +179,47 @@ impl Folder {
         Ok(())
     }
 
-    /// Commits a message with the cursor. False if it was skipped, set aside or truncated, and so stays unread.
+    fn is_unwanted(&self, listed: ListedMessage) -> bool {
+        listed.is_deleted || self.passes.is_old(listed) && !self.session.spec.email.import_history
+    }
+
+    /// Commits a message with the cursor. False if it is to stay unread.
     async fn store(
         &mut self,
         uid: u32,
-        Download { listed, raw, note }: Download,
+        download: Download,
         erased: &mut ErasedSenders,
     ) -> Result<bool, String> {
         let (session, cursor, position) = (&self.session, &self.backlog.cursor, self.position(uid));
-        let novelty = ReplayStatus::classify(uid <= cursor.replay_to, listed);
-        let is_late = uid <= cursor.replay_to.max(cursor.last);
-        if is_late && erased.covers(session, &raw, listed).await? {
-            tracing::info!(account = %session.id, uid, "skipped the e-mail of an erased person");
+        let (listed, is_old) = (download.listed, self.passes.is_old(download.listed));
+        let novelty = ReplayStatus::classify(!is_old && uid <= cursor.replay_to, listed);
+        let is_late = is_old || uid <= cursor.replay_to.max(cursor.last);
+        if self.is_unwanted(listed)
+            || is_late && erased.covers(session, &download.raw, listed).await?
+        {
+            tracing::info!(account = %session.id, uid, "skipped an e-mail that is deleted, too old, or from an erased person");
             self.backlog.complete(uid);
             return Ok(false);
         }
-        let rejected = if listed.size > limits::EMAIL_BYTES {
-            let (size, limit) = (listed.size, limits::EMAIL_BYTES);
-            Some((
-                raw,
-                format!("{size} bytes exceed the limit of {limit}; only the header is attached"),
-            ))
-        } else {
-            import::import(session, raw, &position, novelty, note.as_deref()).await?
+        let purpose = match is_old {
+            true => Purpose::History(passes::original_date(session, &download).await),
+            false => Purpose::New,
         };
-        let is_imported = rejected.is_none() && note.is_none();
-        if let Some((raw, why)) = rejected {
-            import::set_aside(session, raw, &position, format!("{why} (UID {uid})")).await?;
+        let outcome = import::import(session, download, &position, purpose, novelty).await?;
+        match outcome {
+            Outcome::Full if !session.context.has_level(3) => {
+                return Err("too many open conversations; close some to continue".to_owned());
+            }
+            Outcome::Full => {
+                // The level may have been raised since the listing.
+                self.passes.follow_settings(cursor).await?;
+                self.passes.defer(uid).await?;
+            }
+            Outcome::Stored | Outcome::Incomplete => self.committed = position.cursor,
+            Outcome::Duplicate | Outcome::Unreadable | Outcome::Skipped | Outcome::TooOld => {}
         }
         self.backlog.complete(uid);
-        self.committed = position.cursor;
-        Ok(is_imported)
+        Ok(!is_old && matches!(outcome, Outcome::Stored | Outcome::Duplicate))
     }
 
     async fn give_up(&mut self, uid: u32) -> Result<(), String> {
@@ -214,6 +247,7 @@ impl Folder {
 
     fn position(&self, uid: u32) -> Position {
         Position {
+            uid,
             cursor: self.encode(Some(uid)),
             id: self.backlog.cursor.message_id(uid),
         }
@@ -248,30 +282,4 @@ impl Drop for Folder {
         let alarms = &self.session.context.conditions;
         alarms.clear(code::MAIL_UNFETCHED, self.session.id.as_str());
     }
-}
-
-struct Download {
-    listed: ListedMessage,
-    raw: Vec<u8>,
-    /// Set if it looks truncated.
-    note: Option<String>,
-}
-
-async fn download(
-    imap: &mut Imap,
-    uid: u32,
-    pending: &mut Pending,
-    sizes: &mut SizeCheck,
-) -> Refusable<Download> {
-    let listed = match pending.listed {
-        Some(listed) => Ok(listed),
-        None => imap.metadata(uid).await?,
-    };
-    Ok(match listed {
-        Ok(listed) => imap.download(uid, listed.size).await?.and_then(|raw| {
-            let note = sizes.check(&raw, listed.size, &mut pending.short)?;
-            Ok(Download { listed, raw, note })
-        }),
-        Err(refusal) => Err(refusal),
-    })
 }

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 
 use mail_parser::{Address, Message};
 use strowger_core::conversation::{ConversationParty, InboundMessage, MessageContent};
-use strowger_core::limits::{BODY_BYTES, LABEL_BYTES, THREAD_KEYS};
+use strowger_core::limits::{ATTACHMENT_BYTES, ATTACHMENTS, BODY_BYTES, LABEL_BYTES, THREAD_KEYS};
+use strowger_core::time::TimeMs;
 use strowger_platform::mail_server::is_address;
+use strowger_service::conversation::preview::sniffed_type;
 
 use super::automatic::Origin;
 use super::bounce::DsnReport;
@@ -15,47 +17,37 @@ use crate::limits;
 
 /// A longer Message-ID would not fit on a header line of a reply.
 const MESSAGE_ID_BYTES: usize = 900;
-const SHORTENED: &str = "\n\n[Shortened. The full text is attached as message.txt.]";
+/// Room in the text for the notices, which are appended to it before feature level 3.
+const NOTICES_BYTES: usize = 8 << 10;
+/// A `Date` before 1990 comes from a clock that was never set.
+const EARLIEST_DATE_S: u64 = 631_152_000;
 // The state machine rejects a longer label.
-const _: () = assert!(limits::LABEL_BYTES <= LABEL_BYTES);
+const _: () = assert!(limits::LABEL_BYTES <= LABEL_BYTES && limits::BODY_BYTES == BODY_BYTES);
 
 pub(super) struct Email {
     /// Still without account, cursor and attachments.
     pub message: InboundMessage,
     pub files: Vec<File>,
     pub origin: Origin,
+    /// The first address in `To`.
+    pub recipient: Option<ConversationParty>,
     pub report: Option<DsnReport>,
 }
 
 /// Parses a message. The error is the reason to set it aside.
 pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
     let (header, encoded) = mime::split(raw)?;
-    let (body, mut files) = mime::decode(&header, encoded)?;
-    let report = DsnReport::parse(&header, &files);
+    let decoded = mime::decode(&header, encoded);
+    let report = DsnReport::parse(&header, &decoded.files);
     // Some servers send bounces from a bare MAILER-DAEMON.
     let daemon = report.as_ref().map(|_| ConversationParty {
         address: "mailer-daemon".to_owned(),
         ..ConversationParty::default()
     });
     let from = party(&header).or(daemon).ok_or("no valid sender address")?;
-    let mut text = body.text.trim().to_owned();
-    if text.len() > BODY_BYTES {
-        files.push(File::new(
-            "message.txt",
-            "text/plain",
-            text.clone().into_bytes(),
-        ));
-        text.truncate(text.floor_char_boundary(BODY_BYTES - SHORTENED.len()));
-        text.push_str(SHORTENED);
-    }
     let thread = thread_keys(&header);
-    let html = body.html.filter(|html| html.len() <= BODY_BYTES);
-    let content = MessageContent {
-        text,
-        html,
-        headers: metadata(&header, &thread),
-        ..MessageContent::default()
-    };
+    let (mut content, files) = fit(decoded);
+    content.headers = metadata(&header, &thread);
     // Some devices reuse one Message-ID, so a duplicate must also have the same date, subject and body.
     let dedup = header.message_id().map(|id| {
         let fields = [
@@ -80,9 +72,61 @@ pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
             thread,
             ..InboundMessage::default()
         },
+        recipient: mailbox(header.to()),
         files,
         report,
     })
+}
+
+/// Cuts decoded content down to the limits of a message, with a notice for each loss.
+fn fit(decoded: mime::Content) -> (MessageContent, Vec<File>) {
+    let mime::Content {
+        mut body,
+        mut files,
+        mut notices,
+    } = decoded;
+    let mut text = body.text.trim().to_owned();
+    if text.len() > BODY_BYTES - NOTICES_BYTES {
+        files.insert(
+            0,
+            File::new("message.txt", "text/plain", text.clone().into_bytes()),
+        );
+        text.truncate(text.floor_char_boundary(BODY_BYTES - NOTICES_BYTES));
+        notices.push("The text was shortened, and is attached in full as message.txt.".to_owned());
+    }
+    if body.html.take_if(|html| html.len() > BODY_BYTES).is_some() {
+        notices.push("The HTML is too large, and is shown as plain text.".to_owned());
+    }
+    let (mut kept, mut omitted, mut room) = (Vec::new(), Vec::new(), ATTACHMENT_BYTES);
+    for mut file in files {
+        if kept.len() < ATTACHMENTS && file.bytes.len() <= room {
+            room -= file.bytes.len();
+            file.media_type = sniffed_type(&file.media_type, &file.bytes).to_owned();
+            kept.push(file);
+        } else {
+            omitted.push(file.name);
+        }
+    }
+    if !omitted.is_empty() {
+        let (mib, names) = (ATTACHMENT_BYTES >> 20, omitted.join(", "));
+        notices.push(label(&format!(
+            "Attachments beyond {ATTACHMENTS} files or {mib} MiB were left out: {names}"
+        )));
+    }
+    let content = MessageContent {
+        html: body.html,
+        notices,
+        ..MessageContent::text(text)
+    };
+    (content, kept)
+}
+
+/// The `Date` of a message, if it is plausible.
+pub(super) fn date(raw: &[u8]) -> Option<TimeMs> {
+    let (header, _) = mime::split(raw).ok()?;
+    let seconds =
+        u64::try_from(header.date().filter(|date| date.is_valid())?.to_timestamp()).ok()?;
+    (seconds >= EARLIEST_DATE_S).then_some(TimeMs(seconds * 1_000))
 }
 
 /// The sender and subject of a message whose body is unusable.

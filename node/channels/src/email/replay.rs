@@ -66,9 +66,9 @@ impl ErasedSenders {
         let Some(key) = key.filter(|_| !self.times.is_empty()) else {
             return Ok(false);
         };
-        let raw = raw.to_vec();
+        let (raw, own) = (raw.to_vec(), session.spec.email.address.clone());
         // A message that breaks the parser is set aside afterwards.
-        let addresses = blocking(move || Ok(addresses(&raw)))
+        let addresses = blocking(move || Ok(addresses(&raw, &own)))
             .await
             .unwrap_or_default();
         let client = session.site.client_of_queue(&session.spec.queue);
@@ -144,12 +144,13 @@ async fn is_linked(session: &Session, address: String) -> Result<bool, String> {
     Ok(holders.len() == 1)
 }
 
-/// The sender, and every address in a bounce, which quotes our mail to its recipient.
-fn addresses(raw: &[u8]) -> Vec<String> {
+/// The sender, and every address in our own mail or in a bounce, which quotes it.
+fn addresses(raw: &[u8], own: &str) -> Vec<String> {
     let head = raw.get(..limits::HEADER_BYTES).unwrap_or(raw);
     let (from, _) = parse::summary(head).unwrap_or_default();
+    let is_own = from.address.eq_ignore_ascii_case(own);
     let mut found = vec![from.address, from.claimed];
-    if parse::parse(raw).is_ok_and(|email| email.report.is_some()) {
+    if is_own || parse::parse(raw).is_ok_and(|email| email.report.is_some()) {
         let text = String::from_utf8_lossy(head);
         let words =
             text.split(|letter: char| letter.is_whitespace() || "<>()\",;:".contains(letter));

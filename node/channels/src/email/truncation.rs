@@ -25,7 +25,7 @@ impl SizeCheck {
         earlier: &mut ShortDownload,
     ) -> Result<Option<String>, String> {
         if size > limits::EMAIL_BYTES {
-            // Only the header was requested.
+            // Only its beginning was requested.
             return Ok(None);
         }
         let (length, size) = (raw.len(), size as usize);

@@ -6,6 +6,7 @@ pub mod attachment_sync;
 pub mod chat_limits;
 pub mod presence;
 pub mod presence_monitor;
+pub mod preview;
 mod push;
 
 use std::time::Duration;
@@ -13,7 +14,8 @@ use std::time::Duration;
 use axum::body::Bytes;
 use strowger_core::conversation::{
     AccountRow, Attachment, ConversationAction, ConversationChange as Change, ConversationReply,
-    ConversationRow, InboundMessage, Message, MessageId, OutboundMessage, SendResult, read,
+    ConversationRow, InboundMessage, MailImport, Message, MessageId, OutboundMessage, SendResult,
+    read,
 };
 use strowger_core::ids::{AccountId, AgentId, AttachmentId, InteractionId};
 use strowger_core::state::command::{Command, Reply};
@@ -109,6 +111,25 @@ pub async fn set_cursor(
     propose(context, Change::Cursor(account.clone(), cursor))
         .await
         .map(drop)
+}
+
+/// The committed import state of a mailbox.
+pub fn mail_import(context: &NodeContext, account: &AccountId) -> Option<MailImport> {
+    account_row(context, account)?.mail_import
+}
+
+/// Commits the next revision of that state.
+pub async fn set_mail_import(
+    context: &NodeContext,
+    account: &AccountId,
+    import: MailImport,
+) -> Result<(), ApiError> {
+    propose(
+        context,
+        Change::MailImport(account.clone(), Box::new(import)),
+    )
+    .await
+    .map(drop)
 }
 
 /// Claims the messages that are due. One that is not settled within `lease` becomes unknown, or with `resend` is

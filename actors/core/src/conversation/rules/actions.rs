@@ -41,6 +41,10 @@ impl State {
             {
                 return Err(Rejection::Stale);
             }
+            Change::Receive(new) if new.routing.is_unrouted() => {
+                reply = self.receive_unrouted(rows, &tenant, &new)?
+            }
+            Change::MailImport(account, new) => self.set_mail_import(&tenant, &account, *new)?,
             Change::Receive(mut new) => {
                 self.unsubscribe_sender(rows, &tenant, &mut new);
                 reply = self.receive_message(rows, &tenant, new)?;

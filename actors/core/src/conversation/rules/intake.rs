@@ -66,7 +66,7 @@ impl State {
         let needs_agent = matches!(new.routing, InboundRouting::Queue | InboundRouting::Offline)
             && score.is_none();
         let opens = needs_agent && (is_new || row.closed().is_some());
-        if opens && self.open_conversations(tenant, &new.account) >= limits::OPEN_CONVERSATIONS {
+        if opens && self.open_conversations(tenant, &new.account) >= self.open_limit(is_new) {
             return Err(Rejection::Conflict(format!(
                 "{} has reached the limit of {} open conversations",
                 new.account,
@@ -80,6 +80,7 @@ impl State {
         );
         let mut aliases: Vec<Vec<u8>> = dedup.into_iter().collect();
         if is_new {
+            row.priority = new.priority;
             self.identify_party(rows, &mut row);
         }
         if let InboundRouting::SetAside(reason) = &new.routing {
@@ -170,6 +171,14 @@ impl State {
             })
     }
 
+    /// A flood of new conversations must not lock out replies.
+    fn open_limit(&self, is_new: bool) -> usize {
+        match !is_new && self.has_level(3) {
+            true => limits::OPEN_CONVERSATIONS + limits::REOPENED_CONVERSATIONS,
+            false => limits::OPEN_CONVERSATIONS,
+        }
+    }
+
     /// Queues an outbound message. A new conversation is closed at once, and a reply reopens it.
     pub(crate) fn start_conversation(
         &mut self,
@@ -227,7 +236,7 @@ impl State {
         Ok(self.message_reply(id, false))
     }
 
-    fn new_conversation(
+    pub(super) fn new_conversation(
         &mut self,
         tenant: &TenantId,
         account: &AccountId,
@@ -300,8 +309,8 @@ impl State {
     }
 }
 
-fn has_room_for(row: &ConversationRow, content: &MessageContent) -> bool {
-    let bytes: u64 = content.attachments.iter().map(|file| file.bytes).sum();
+pub(super) fn has_room_for(row: &ConversationRow, content: &MessageContent) -> bool {
+    let bytes: u64 = content.files().map(|file| file.bytes).sum();
     row.messages < limits::CONVERSATION_MESSAGES
         && row.attachment_bytes + bytes <= limits::CONVERSATION_BYTES
 }

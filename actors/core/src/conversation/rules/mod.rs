@@ -21,3 +21,4 @@ mod script;
 mod sms;
 mod sms_consent;
 mod sms_policy;
+mod unrouted;

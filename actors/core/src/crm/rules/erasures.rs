@@ -413,6 +413,9 @@ impl State {
                     }
                     let record = (table == Table::Cdr).then(|| decode_row::<CdrRow>(&erased));
                     self.writer(rows).put_bytes(table, key, erased);
+                    if table == Table::ConversationMessage {
+                        self.erase_original(rows, key);
+                    }
                     let record = record.flatten().filter(|record| record.is_erased);
                     let Some(record) = record else {
                         counts.others += 1;
