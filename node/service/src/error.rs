@@ -157,6 +157,7 @@ impl ApiError {
             | code::DISK_FULL
             | code::ARCHIVE => StatusCode::SERVICE_UNAVAILABLE,
             code::ATTACHMENT_LOST => StatusCode::GONE,
+            code::CHAT_PICTURE => StatusCode::BAD_REQUEST,
             code::MESSAGE_LIMIT => StatusCode::PAYLOAD_TOO_LARGE,
             code::SITE_ADDRESS => StatusCode::UNPROCESSABLE_ENTITY,
             code::SHORT_HISTORY | code::NAME_HAS_DATA => StatusCode::CONFLICT,

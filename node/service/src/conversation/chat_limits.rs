@@ -6,12 +6,17 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use strowger_core::ids::InteractionId;
 use strowger_platform::descriptors;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::rate_limit::{Buckets, source_of};
 
 /// Addresses tracked per rate. Further ones are refused until a bucket has drained.
 const ADDRESSES_MAX: usize = 50_000;
+/// Concurrent uploads per node. Each holds a picture in memory.
+const UPLOADS_MAX: usize = 16;
+/// The same per address, so that one slow sender cannot lock the others out.
+const UPLOADS_PER_ADDRESS: usize = 4;
 
 /// A limit, which is also the permitted burst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -22,6 +27,8 @@ pub enum Rate {
     Chats(u32),
     /// Callback requests per hour.
     Callbacks(u32),
+    /// Uploads per hour.
+    Pictures(u32),
 }
 
 type Connections = Arc<Mutex<HashMap<IpAddr, usize>>>;
@@ -30,11 +37,15 @@ type Connections = Arc<Mutex<HashMap<IpAddr, usize>>>;
 #[derive(Default)]
 pub struct ChatLimits {
     connections: Connections,
+    uploads: Mutex<HashMap<InteractionId, IpAddr>>,
     rates: Mutex<HashMap<Rate, Buckets<IpAddr>>>,
 }
 
 /// One connection, until dropped.
 pub struct ChatPermit(Connections, IpAddr);
+
+/// One upload, until dropped.
+pub struct UploadPermit<'a>(&'a ChatLimits, InteractionId);
 
 impl ChatLimits {
     /// Admits a connection.
@@ -59,6 +70,25 @@ impl ChatLimits {
         Ok(ChatPermit(Arc::clone(&self.connections), source))
     }
 
+    /// Admits an upload. A chat has one at a time, so that parallel requests cannot exceed its number of pictures.
+    ///
+    /// # Errors
+    /// The chat, the address or the node has too many.
+    pub fn upload(
+        &self,
+        address: IpAddr,
+        chat: InteractionId,
+    ) -> Result<UploadPermit<'_>, OperatorError> {
+        let (mut uploads, source) = (self.uploads.lock(), source_of(address));
+        let own = uploads.values().filter(|other| **other == source).count();
+        if uploads.len() >= UPLOADS_MAX || own >= UPLOADS_PER_ADDRESS || uploads.contains_key(&chat)
+        {
+            return Err(exceeded("concurrent uploads"));
+        }
+        uploads.insert(chat, source);
+        Ok(UploadPermit(self, chat))
+    }
+
     /// Counts one use.
     ///
     /// # Errors
@@ -67,6 +97,7 @@ impl ChatLimits {
         let (limit, seconds, unit) = match rate {
             Rate::Requests(limit) => (limit, 60, "messages per minute"),
             Rate::Chats(limit) => (limit, 3_600, "new chats per hour"),
+            Rate::Pictures(limit) => (limit, 3_600, "pictures per hour"),
             Rate::Callbacks(limit) => (limit, 3_600, "callback requests per hour"),
         };
         let (mut rates, source, now) = (self.rates.lock(), source_of(address), Instant::now());
@@ -87,6 +118,12 @@ impl Drop for ChatPermit {
         if let Some(count @ 2..) = connections.remove(&self.1) {
             connections.insert(self.1, count - 1);
         }
+    }
+}
+
+impl Drop for UploadPermit<'_> {
+    fn drop(&mut self) {
+        self.0.uploads.lock().remove(&self.1);
     }
 }
 

@@ -15,6 +15,12 @@
   const CONNECT_MS = 5000;
   const RETRY_MS = 2000;
   const BACKOFF_MAX_MS = 15_000;
+  /** The server shows a typing indicator for 6 s. */
+  const TYPING_REPEAT_MS = 3000;
+  /** Marks the document, since a tag in a replaced body runs again. */
+  const MOUNTED = Symbol.for('strowger-chat');
+  const UPLOAD_ATTEMPTS = 5;
+  const PICTURE_TYPES = ['image/png', 'image/jpeg', 'image/gif', 'image/webp'];
 
   /** English and Chinese. @type {Record<string, string[]>} */
   const TEXTS = {
@@ -29,6 +35,11 @@
     received: ['We have your message and will reply when we are back.', '已收到您的留言，我们上线后会尽快回复。'],
     active: ['Chatting with {}', '{} 正在为您服务'],
     ended: ['This chat has ended', '会话已结束'],
+    waiting: ['Waiting time: {}', '已等待 {}'],
+    typing: ['{} is typing…', '{} 正在输入…'],
+    picture: ['Send a picture', '发送图片'],
+    picture_invalid: ['Choose a PNG, JPEG, GIF or WebP picture of up to {} MB.', '请选择不超过 {} MB 的 PNG、JPEG、GIF 或 WebP 图片。'],
+    picture_held: ['Your picture will be sent with your first message.', '图片将随您的第一条消息一起发送。'],
     transcript: ['Messages', '消息记录'],
     you: ['You', '您'],
     agent: ['Agent', '客服'],
@@ -50,6 +61,7 @@
     failed: ['Failed: {}', '操作失败：{}'],
     SW0830: ['Chat is not enabled for this website.', '此网站未启用在线客服。'],
     SW0831: ['Too many requests. Please wait a moment.', '请求过于频繁，请稍候。'],
+    SW1200: ['Picture not sent: {}', '图片未发送：类型、大小或数量超出限制。'],
     SW0832: ['We cannot call this number. Check it, or write to us instead.', '无法回拨此号码，请检查号码或给我们留言。'],
   };
 
@@ -74,6 +86,8 @@
       background: #fff; white-space: pre-wrap; }
     .visitor { margin-left: auto; background: #dbe7ff; }
     small, label { color: #4a5568; }
+    canvas { max-width: 100%; margin-top: 4px; border-radius: 6px; }
+    #activity { min-height: 22px; padding: 0 14px; background: #f1f4f8; }
     #notice { padding: 8px 14px; color: #6b4700; background: #fff3d1; }
     form { display: grid; gap: 8px; padding: 10px 14px 0; }
     input:not([type=radio]), textarea { display: block; width: 100%; padding: 6px 9px; border: 1px solid #8793a6;
@@ -112,8 +126,10 @@
   Object.assign(session, storage(() => sessionStorage.getItem(storageKey)));
   const save = () => storage(() => sessionStorage.setItem(storageKey, JSON.stringify(session)));
 
-  let settings = { title: '', greeting: '', callback: false, text_max: Infinity };
-  let status = { state: 'new', online: true, position: 0, agent: '', survey: '' };
+  /** A server without `picture_max` takes neither pictures nor hints. */
+  let settings = /** @type {{title: string, greeting: string, callback: boolean, text_max: number, picture_max?: number}} */ (
+    { title: '', greeting: '', callback: false, text_max: Infinity });
+  let status = { state: 'new', online: true, position: 0, wait_ms: 0, typing: false, agent: '', survey: '' };
   /** @type {'idle' | 'connecting' | 'connected' | 'disconnected'} */
   let connection = 'idle';
   /** @type {WebSocket | null} */
@@ -122,6 +138,13 @@
   /** The last message received, and the request that awaits its response. */
   let [cursor, inFlight] = ['', ''];
   let wantsCallback = false;
+  let [statusAt, typedAt, reportedPage] = [0, 0, ''];
+  /** Unsent pictures. They are too large for storage, so a reload drops them. @type {{id: string, file: File, attempts: number}[]} */
+  let pictures = [];
+  /** @type {AbortController | null} */
+  let upload = null;
+  /** Previews load one at a time, since the server limits concurrent downloads. */
+  let previews = Promise.resolve();
 
   /**
    * @template {keyof HTMLElementTagNameMap} Tag
@@ -156,6 +179,9 @@
   const greeting = element('p', { class: 'message' });
   const [transcript, pending] = [element('div', { id: 'transcript' }), element('div', { 'aria-live': 'off' })];
   const log = element('div', { id: 'log', role: 'log', tabindex: '0', 'aria-label': say('transcript') }, greeting, transcript, pending);
+  const activity = element('small', { id: 'activity' });
+  const picker = element('input', { id: 'picker', type: 'file', accept: PICTURE_TYPES.join(), multiple: '', hidden: '' });
+  const pictureLink = button({ id: 'picture', class: 'link' }, say('picture'), () => picker.click());
   const notice = element('p', { id: 'notice', role: 'alert' });
   const name = element('input', { id: 'name', maxlength: '100', autocomplete: 'name' });
   const email = element('input', { id: 'email', type: 'email', maxlength: '254', autocomplete: 'email' });
@@ -182,7 +208,7 @@
   const panel = element('div', { id: 'panel' },
     element('header', {}, element('div', {}, title, statusLine),
       button({ id: 'minimise', 'aria-label': say('minimise') }, '✕', () => toggle(false))),
-    log, notice, composer, callbackForm, survey, element('footer', {}, callbackLink, endLink, restartLink));
+    log, activity, notice, composer, callbackForm, survey, element('footer', {}, picker, pictureLink, callbackLink, endLink, restartLink));
 
   function statusText() {
     if (connection !== 'connected') return say(connection === 'disconnected' ? connection : 'connecting');
@@ -196,6 +222,15 @@
     if (node.textContent !== content) node.textContent = content;
   }
 
+  /** It is no live region, so screen readers do not announce each second. */
+  function renderActivity() {
+    const seconds = Math.floor((status.wait_ms + performance.now() - statusAt) / 1000);
+    const isWaiting = status.online && status.position && seconds >= 0;
+    const waiting = isWaiting ? say('waiting', `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, '0')}`) : '';
+    const current = status.typing ? say('typing', status.agent || say('agent')) : waiting;
+    setText(activity, connection === 'connected' ? current : '');
+  }
+
   function render() {
     const [isNew, isEnded] = [status.state === 'new', status.state === 'ended'];
     const unsent = session.outbox.filter(({ type }) => type === 'message');
@@ -205,13 +240,16 @@
     setText(question, say('survey', status.survey));
     setText(greeting, settings.greeting);
     setText(callbackLink, say(wantsCallback ? 'back' : 'callback'));
-    pending.replaceChildren(...unsent.map((one) => bubble('visitor', say('sending'), one.text ?? '')));
+    const labels = [...unsent.map((one) => one.text ?? ''), ...pictures.map(({ file }) => file.name)];
+    pending.replaceChildren(...labels.map((label) => bubble('visitor', say('sending'), label)));
+    renderActivity();
     launcher.hidden = session.isOpen;
     panel.hidden = !session.isOpen;
     nameField.hidden = !isNew || unsent.length > 0;
     email.required = !nameField.hidden && !status.online;
     emailField.hidden = email.disabled = !email.required;
     composer.hidden = wantsCallback || isEnded;
+    pictureLink.hidden = composer.hidden || !settings.picture_max;
     callbackForm.hidden = !wantsCallback;
     survey.hidden = wantsCallback || !isEnded || !status.survey;
     callbackLink.hidden = !settings.callback;
@@ -243,6 +281,7 @@
     storage(() => localStorage.removeItem(storageKey));
     Object.assign(session, { visitor: '', seen: 0, outbox: [] });
     [received, cursor, status.state, notice.textContent] = [0, '', 'new', ''];
+    pictures = [];
     transcript.replaceChildren();
     survey.reset();
     disconnect('idle');
@@ -256,6 +295,7 @@
       // Other tabs and later visits resume this chat.
       storage(() => localStorage.setItem(storageKey, JSON.stringify(session.visitor)));
       text.value = session.draft = '';
+      typedAt = 0;
       request('message', { text: content, name: name.value, email: email.required ? email.value : '' });
       log.scrollTop = log.scrollHeight;
     }
@@ -278,6 +318,64 @@
     socket?.send(JSON.stringify(next));
   }
 
+  /** Sends a frame that needs no acknowledgement. @param {object} frame */
+  function hint(frame) {
+    if (connection === 'connected' && 'picture_max' in settings) socket?.send(JSON.stringify(frame));
+  }
+
+  function reportTyping() {
+    const typing = text.value !== '';
+    if (typing && Date.now() - typedAt < TYPING_REPEAT_MS) return;
+    typedAt = typing ? Date.now() : 0;
+    hint({ type: 'typing', typing });
+  }
+
+  const currentPage = () => location.origin + location.pathname;
+
+  /** A single-page application navigates without an event. */
+  function tick() {
+    if (connection !== 'connected') return;
+    renderActivity();
+    const url = document.hidden ? '' : currentPage();
+    if (url && url !== reportedPage) hint({ type: 'page', url });
+    reportedPage = url;
+  }
+
+  /** @param {File[]} files */
+  function addPictures(files) {
+    const max = settings.picture_max ?? 0;
+    const valid = files.filter(({ type, size }) => PICTURE_TYPES.includes(type) && size <= max);
+    pictures.push(...valid.map((file) => ({ id: randomId(), file, attempts: 0 })));
+    notice.textContent = status.state === 'new' ? say('picture_held') : '';
+    if (valid.length < files.length) notice.textContent = say('picture_invalid', max >> 20);
+    uploadPictures();
+    render();
+    log.scrollTop = log.scrollHeight;
+  }
+
+  /** Uploads in order. The ids make retries on any node safe. */
+  async function uploadPictures() {
+    const [next] = pictures;
+    if (!next || upload || connection !== 'connected' || status.state === 'new') return;
+    upload = new AbortController();
+    const url = `${server()}/chat/picture${query}&${new URLSearchParams({ id: next.id, file: next.file.name })}`;
+    const options = { method: 'POST', headers: { Authorization: `Bearer ${session.visitor}` }, body: next.file, signal: upload.signal };
+    const response = await fetch(url, options).catch(() => null);
+    const isTransient = !response || response.status === 429 || response.status >= 500;
+    if (isTransient && ++next.attempts < UPLOAD_ATTEMPTS) await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+    else {
+      pictures = pictures.filter((other) => other !== next);
+      if (!response?.ok) {
+        // A proxy's refusal is not JSON.
+        const body = await response?.json().catch(() => null);
+        report(body?.error ?? { code: '', what: next.file.name, next: 'check the network and the upload limit of the proxy' });
+      }
+    }
+    upload = null;
+    render();
+    uploadPictures();
+  }
+
   /** Removes a request from the outbox, and returns it. @param {string | undefined} id */
   const settle = (id) => (session.outbox[0]?.id === id ? session.outbox.shift() : undefined);
   const server = () => session.nodes[nodeIndex % session.nodes.length];
@@ -286,7 +384,7 @@
     session.visitor ||= storage(() => localStorage.getItem(storageKey)) ?? randomId();
     if (connection === 'idle') connection = 'connecting';
     socket = new WebSocket(`${server().replace('http', 'ws')}/chat/socket${query}`);
-    socket.onopen = () => socket?.send(JSON.stringify({ type: 'hello', visitor: session.visitor, after: cursor }));
+    socket.onopen = () => socket?.send(JSON.stringify({ type: 'hello', visitor: session.visitor, after: cursor, page: currentPage(), ping: true }));
     socket.onmessage = receive;
     socket.onclose = reconnect;
     timer = setTimeout(reconnect, CONNECT_MS);
@@ -295,6 +393,7 @@
   /** @param {'idle' | 'disconnected'} state */
   function disconnect(state) {
     clearTimeout(timer);
+    upload?.abort();
     if (socket) Object.assign(socket, { onopen: null, onmessage: null, onclose: null }).close();
     [socket, connection, inFlight] = [null, state, ''];
   }
@@ -316,17 +415,19 @@
     setText(notice, say(code in TEXTS ? code : 'failed', what));
   }
 
+  const isAtEnd = () => log.scrollHeight - log.scrollTop - log.clientHeight < 40;
+
   /** @param {MessageEvent<string>} event */
   function receive({ data }) {
     const frame = JSON.parse(data);
-    const isAtEnd = log.scrollHeight - log.scrollTop - log.clientHeight < 40;
+    const wasAtEnd = isAtEnd();
     clearTimeout(timer);
     timer = setTimeout(reconnect, SILENCE_MS);
     if (frame.type === 'welcome') {
       settings = frame;
       [session.nodes, nodeIndex, notice.textContent] = [[...new Set([server(), home, ...frame.nodes])], 0, ''];
     } else if (frame.type === 'status') {
-      [status, connection, failures] = [frame, 'connected', 0];
+      [status, statusAt, connection, failures] = [frame, performance.now(), 'connected', 0];
       // The chat has expired or was erased.
       if (status.state === 'new' && received) status.state = 'ended';
     } else if (frame.type === 'message') append(frame);
@@ -334,8 +435,9 @@
     else if (frame.type === 'error') fail(frame);
     save();
     flush();
+    uploadPictures();
     render();
-    if (isAtEnd) log.scrollTop = log.scrollHeight;
+    if (wasAtEnd) log.scrollTop = log.scrollHeight;
   }
 
   /** @param {ChatMessage} message */
@@ -343,9 +445,10 @@
     cursor = message.cursor;
     received += 1;
     settle(message.id);
+    pictures = pictures.filter(({ id }) => id !== message.id);
     const isOwn = message.from === 'visitor';
     const node = bubble(message.from, isOwn ? say('you') : message.agent || say('agent'), message.text);
-    node.append(...message.attachments.map((file, index) => button({ class: 'link' }, file, () => download(message, index))));
+    node.append(...message.attachments.map((file, index) => attachment(message, file, index)));
     transcript.append(node);
     if (session.isOpen) session.seen = received;
     else if (!isOwn && received > session.seen) unread += 1;
@@ -371,22 +474,63 @@
     } else text.value = session.draft = [settle(id ?? inFlight)?.text, text.value].filter(Boolean).join('\n');
   }
 
-  /** @param {ChatMessage} message @param {number} index */
-  async function download({ cursor: message, attachments }, index) {
+  /** A download link, with a preview once a picture scrolls into view. @param {ChatMessage} message @param {string} file @param {number} index */
+  function attachment(message, file, index) {
+    const load = () => fetch(`${server()}/chat/attachment${query}&message=${message.cursor}&index=${index}`, { method: 'POST', body: session.visitor });
+    const link = button({ class: 'link' }, file, () => download(file, load));
+    const observer = new IntersectionObserver((entries) => {
+      if (!entries.some(({ isIntersecting }) => isIntersecting)) return;
+      observer.disconnect();
+      // After a failure, the link remains.
+      previews = previews.then(load).then((response) => preview(link, response)).catch(() => {});
+    });
+    if (/\.(png|jpe?g|gif|webp)$/i.test(file)) observer.observe(link);
+    return link;
+  }
+
+  /** Unlike an image, a canvas needs no exception in the page's content security policy. @param {Element} link @param {Response} response */
+  async function preview(link, response) {
+    const image = await createImageBitmap(await response.blob());
+    const [scale, wasAtEnd] = [Math.min(1, 240 / Math.max(image.width, image.height)), isAtEnd()];
+    const canvas = element('canvas', { 'aria-hidden': 'true' });
+    [canvas.width, canvas.height] = [image.width * scale, image.height * scale].map(Math.ceil);
+    canvas.getContext('2d')?.drawImage(image, 0, 0, canvas.width, canvas.height);
+    image.close();
+    link.before(canvas);
+    if (wasAtEnd) log.scrollTop = log.scrollHeight;
+  }
+
+  /** @param {string} file @param {() => Promise<Response>} load */
+  async function download(file, load) {
     try {
-      const url = `${server()}/chat/attachment${query}&message=${message}&index=${index}`;
-      const response = await fetch(url, { method: 'POST', body: session.visitor });
+      const response = await load();
       if (!response.ok) return report((await response.json()).error);
       const href = URL.createObjectURL(await response.blob());
-      element('a', { href, download: attachments[index] }).click();
+      element('a', { href, download: file }).click();
       URL.revokeObjectURL(href);
     } catch (error) {
       notice.textContent = say('failed', error);
     }
   }
 
+  /** Turbo and similar libraries replace the body or its content. @param {HTMLElement} host */
+  function keepAttached(host) {
+    const observer = new MutationObserver(attach);
+    function attach() {
+      if (host.isConnected || !document.body) return;
+      // A cached copy of the page has an empty clone of the host.
+      document.getElementById(host.id)?.remove();
+      document.body.append(host);
+      log.scrollTop = log.scrollHeight;
+      observer.observe(document.body, { childList: true });
+    }
+    observer.observe(document.documentElement, { childList: true });
+    attach();
+  }
+
   function mount() {
-    if (document.getElementById('strowger-chat')) return;
+    if (MOUNTED in document) return;
+    Object.assign(document, { [MOUNTED]: true });
     const host = element('div', { id: 'strowger-chat' });
     const [root, sheet] = [host.attachShadow({ mode: 'open' }), new CSSStyleSheet()];
     // A constructed style sheet needs no exception in the page's content security policy.
@@ -396,6 +540,15 @@
     text.oninput = () => {
       session.draft = text.value;
       save();
+      reportTyping();
+    };
+    text.onpaste = ({ clipboardData: data }) => {
+      // Office programs copy text together with a picture of it.
+      if (settings.picture_max && data?.files.length && !data.getData('text')) addPictures([...data.files]);
+    };
+    picker.onchange = () => {
+      addPictures([...picker.files ?? []]);
+      picker.value = '';
     };
     panel.onkeydown = (event) => {
       // The page's shortcuts must not see the typing. Safari reports the Enter of an IME only by its key code.
@@ -406,7 +559,8 @@
       event.preventDefault();
       composer.requestSubmit();
     };
-    document.body.append(host);
+    keepAttached(host);
+    setInterval(tick, 1000);
     if (session.isOpen || session.seen || session.outbox.length) connect();
     render();
   }

@@ -91,6 +91,16 @@ impl Client {
             .ok_or_else(|| unknown(self.account.name()))
     }
 
+    /// Zero below level 3, where the site cannot disable uploads and files would pass through the log.
+    pub(super) fn pictures_per_chat(&self) -> Result<usize, ApiError> {
+        let count = self.spec()?.chat.pictures_per_chat;
+        Ok(if self.context.state.read().has_level(3) {
+            count
+        } else {
+            0
+        })
+    }
+
     pub(super) fn check_rate_limit(&self, rate: Rate) -> Result<(), ApiError> {
         Ok(self.context.chat.count(self.address, rate)?)
     }

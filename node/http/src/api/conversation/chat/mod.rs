@@ -1,14 +1,15 @@
-//! Web chat for anonymous visitors: the widget, a hosted page, the WebSocket and attachment downloads.
+//! Web chat for anonymous visitors: the widget, a hosted page, the WebSocket, and file transfers.
 //!
 //! A visitor is known only by a random secret, whose hash is the address of the conversation. Nothing here reads the
 //! CRM, so a claimed name or e-mail address reveals nothing.
 
 mod admission;
+mod presence;
 mod protocol;
 mod socket;
 mod visitor;
 
-use axum::body::Bytes;
+use axum::body::{Body, Bytes};
 use axum::extract::ws::WebSocketUpgrade;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::extract::{DefaultBodyLimit, Query};
@@ -37,6 +38,7 @@ pub(crate) fn routes() -> Router<ApiState> {
         .route("/chat/attachment", post(attachment))
         .layer(DefaultBodyLimit::max(limits::CHAT_FRAME_BYTES))
         .layer(middleware::from_fn(error::enforce_timeout))
+        .route("/chat/picture", post(picture).options(preflight))
         .layer(middleware::map_response(error::rejection_to_json))
         .layer(middleware::map_response(cross_origin))
 }
@@ -104,6 +106,44 @@ async fn connect(
         socket::serve(stream, client, nodes).await;
         drop(permit);
     }))
+}
+
+#[derive(Deserialize)]
+struct PictureQuery {
+    id: String,
+    #[serde(default)]
+    file: String,
+}
+
+/// The bearer token is the visitor's secret.
+async fn picture(
+    client: Client,
+    Query(query): Query<PictureQuery>,
+    request: HeaderMap,
+    body: Body,
+) -> Result<StatusCode, ApiError> {
+    client.count_request()?;
+    let secret = request
+        .get(header::AUTHORIZATION)
+        .and_then(|value| value.to_str().ok()?.strip_prefix("Bearer "));
+    let secret = secret.ok_or_else(|| {
+        ApiError::bad_request(
+            "the visitor's secret is missing",
+            "send it as `Authorization: Bearer SECRET`",
+        )
+    })?;
+    Visitor::new(client, secret, "")?
+        .send_picture(query.id, &query.file, body)
+        .await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn preflight() -> Response {
+    let headers = [(
+        header::ACCESS_CONTROL_ALLOW_HEADERS,
+        "authorization, content-type",
+    )];
+    (StatusCode::NO_CONTENT, headers).into_response()
 }
 
 #[derive(Deserialize)]

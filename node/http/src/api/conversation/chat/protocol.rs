@@ -9,9 +9,21 @@ pub(super) struct Hello {
     pub visitor: String,
     #[serde(default)]
     pub after: String,
+    pub page: Option<String>,
+    /// The client answers WebSocket pings, so its silence means that it has gone.
+    #[serde(default)]
+    pub ping: bool,
 }
 
-/// Every later frame. All requests are idempotent.
+/// A frame that is neither stored nor acknowledged.
+#[derive(Deserialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub(super) enum Hint {
+    Typing { typing: bool },
+    Page { url: String },
+}
+
+/// Every other frame. All requests are idempotent.
 #[derive(Deserialize)]
 pub(super) struct Request {
     pub id: String,
@@ -52,12 +64,15 @@ pub(super) enum Frame {
         greeting: String,
         callback: bool,
         text_max: usize,
+        picture_max: usize,
         nodes: Vec<String>,
     },
     Status {
         state: &'static str,
         online: bool,
         position: Option<u64>,
+        wait_ms: Option<u64>,
+        typing: bool,
         agent: Option<String>,
         survey: Option<String>,
     },

@@ -1,14 +1,17 @@
 //! One visitor's WebSocket. Nothing is buffered for it: messages are read from the rows after its cursor.
 
+use axum::body::Bytes;
 use axum::extract::ws::{Message, WebSocket};
 use serde::de::DeserializeOwned;
 use strowger_core::conversation::WakeTopic;
 use strowger_platform::fault::code;
+use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::admission::Client;
-use super::protocol::{Action, Frame, Hello, Request};
+use super::presence::Reporter;
+use super::protocol::{Action, Frame, Hello, Hint, Request};
 use super::visitor::Visitor;
 use crate::limits;
 
@@ -42,12 +45,17 @@ pub(super) async fn serve(mut socket: WebSocket, client: Client, nodes: Vec<Stri
 }
 
 async fn run(socket: &mut WebSocket, client: Client, nodes: Vec<String>) -> Result<(), End> {
-    let hello: Hello = timeout(limits::FIRST_REQUEST_TIMEOUT, receive(socket))
+    let hello: Hello = timeout(limits::FIRST_REQUEST_TIMEOUT, receive_hello(socket))
         .await
         .map_err(|_| End::Closed)??;
     client.count_request()?;
     let (context, chat) = (client.context.clone(), client.spec()?.chat);
-    let mut visitor = Visitor::new(client, &hello.visitor, &hello.after)?;
+    let picture_max = if client.pictures_per_chat()? > 0 {
+        limits::CHAT_PICTURE_BYTES
+    } else {
+        0
+    };
+    let visitor = Visitor::new(client, &hello.visitor, &hello.after)?;
     let (callback, text_max) = (!chat.callback_numbers.is_empty(), limits::CHAT_TEXT_CHARS);
     send(
         socket,
@@ -56,10 +64,23 @@ async fn run(socket: &mut WebSocket, client: Client, nodes: Vec<String>) -> Resu
             greeting: chat.greeting,
             callback,
             text_max,
+            picture_max,
             nodes,
         },
     )
     .await?;
+    follow(socket, &context, visitor, &hello).await
+}
+
+async fn follow(
+    socket: &mut WebSocket,
+    context: &NodeContext,
+    mut visitor: Visitor,
+    hello: &Hello,
+) -> Result<(), End> {
+    let mut reporter = Reporter::new(context, hello.page.as_deref());
+    let (mut last_heard, mut heartbeat) = (Instant::now(), Instant::now() + limits::CHAT_HEARTBEAT);
+    let mut drained = Instant::now();
     loop {
         // An isolated node would keep the visitor from the replies.
         context.require_quorum().await?;
@@ -73,12 +94,44 @@ async fn run(socket: &mut WebSocket, client: Client, nodes: Vec<String>) -> Resu
         if has_more {
             continue;
         }
-        tokio::select! {
-            _ = subscription.changed() => {}
-            () = sleep(limits::CHAT_HEARTBEAT) => {}
-            request = receive(socket) => respond(socket, &visitor, request?).await?,
+        reporter.heartbeat(visitor.open_chat());
+        // Hints and control frames need no new status.
+        loop {
+            let frame = tokio::select! {
+                () = subscription.changed() => break,
+                () = sleep_until(heartbeat) => {
+                    heartbeat = Instant::now() + limits::CHAT_HEARTBEAT;
+                    if hello.ping {
+                        ping(socket, last_heard).await?;
+                    }
+                    break;
+                }
+                frame = receive(socket) => frame?,
+            };
+            if let Some(frame) = frame {
+                let Ok(hint) = parse::<Hint>(&frame) else {
+                    respond(socket, &visitor, parse(&frame)?).await?;
+                    reporter.report(Hint::Typing { typing: false });
+                    last_heard = Instant::now();
+                    break;
+                };
+                reporter.report(hint);
+            }
+            last_heard = Instant::now();
+            // A leaky bucket bounds the cost of a flood, without delaying the message that follows a hint.
+            drained = drained.max(last_heard) + limits::CHAT_REFUSAL_DELAY;
+            if drained > last_heard + limits::CHAT_HEARTBEAT {
+                sleep(limits::CHAT_REFUSAL_DELAY).await;
+            }
         }
     }
+}
+
+async fn ping(socket: &mut WebSocket, last_heard: Instant) -> Result<(), End> {
+    if last_heard.elapsed() > limits::PONG_TIMEOUT {
+        return Err(End::Closed);
+    }
+    write(socket, Message::Ping(Bytes::new())).await
 }
 
 async fn respond(
@@ -109,40 +162,45 @@ fn error(id: Option<String>, refused: &ApiError, may_retry: bool) -> Frame {
     }
 }
 
-/// Cancel-safe.
-async fn receive<T: DeserializeOwned>(socket: &mut WebSocket) -> Result<T, End> {
-    let invalid = |why: &dyn std::fmt::Display| {
-        let next = format!(
-            "send JSON frames of at most {} bytes",
-            limits::CHAT_FRAME_BYTES
-        );
-        End::Refused(ApiError::bad_request(
-            format!("invalid chat frame: {why}"),
-            &next,
-        ))
-    };
+async fn receive_hello(socket: &mut WebSocket) -> Result<Hello, End> {
     loop {
-        match socket
-            .recv()
-            .await
-            .ok_or(End::Closed)?
-            .map_err(|why| invalid(&why))?
-        {
-            Message::Close(_) => return Err(End::Closed),
-            Message::Ping(_) | Message::Pong(_) => sleep(limits::CHAT_REFUSAL_DELAY).await,
-            frame => {
-                return serde_json::from_slice(&frame.into_data()).map_err(|why| invalid(&why));
-            }
+        match receive(socket).await? {
+            Some(frame) => return parse(&frame),
+            None => sleep(limits::CHAT_REFUSAL_DELAY).await,
         }
     }
 }
 
+/// The next frame's data; `None` for a ping or pong. Cancel-safe.
+async fn receive(socket: &mut WebSocket) -> Result<Option<Bytes>, End> {
+    match socket.recv().await.ok_or(End::Closed)?.map_err(invalid)? {
+        Message::Close(_) => Err(End::Closed),
+        Message::Ping(_) | Message::Pong(_) => Ok(None),
+        frame => Ok(Some(frame.into_data())),
+    }
+}
+
+fn parse<T: DeserializeOwned>(frame: &[u8]) -> Result<T, End> {
+    serde_json::from_slice(frame).map_err(invalid)
+}
+
+fn invalid(why: impl std::fmt::Display) -> End {
+    let next = format!(
+        "send JSON frames of at most {} bytes",
+        limits::CHAT_FRAME_BYTES
+    );
+    End::Refused(ApiError::bad_request(
+        format!("invalid chat frame: {why}"),
+        &next,
+    ))
+}
+
 async fn send(socket: &mut WebSocket, frame: &Frame) -> Result<(), End> {
     let text = serde_json::to_string(frame).map_err(|_| End::Closed)?;
-    let sent = timeout(
-        limits::EVENT_WRITE_TIMEOUT,
-        socket.send(Message::text(text)),
-    )
-    .await;
+    write(socket, Message::text(text)).await
+}
+
+async fn write(socket: &mut WebSocket, message: Message) -> Result<(), End> {
+    let sent = timeout(limits::EVENT_WRITE_TIMEOUT, socket.send(message)).await;
     sent.ok().and_then(Result::ok).ok_or(End::Closed)
 }

@@ -1,5 +1,7 @@
 //! What a visitor may see and do: only its own conversations, without internal notes or agent ids.
 
+mod picture;
+
 use strowger_core::acd::web_callback::WebCallback;
 use strowger_core::conversation::{
     ConversationAction, ConversationParty, ConversationRow, InboundMessage, InboundRouting,
@@ -14,6 +16,7 @@ use strowger_platform::fault::code;
 use strowger_platform::secrets::secret_hash;
 use strowger_service::conversation;
 use strowger_service::conversation::chat_limits::Rate;
+use strowger_service::conversation::presence::Side;
 use strowger_service::crm::customers::read_blocking;
 use strowger_service::error::ApiError;
 use strowger_service::view::acd::agent_name;
@@ -57,6 +60,13 @@ impl Visitor {
     /// The conversation that the cursor is in.
     pub(super) fn conversation(&self) -> InteractionId {
         self.cursor.conversation
+    }
+
+    /// That conversation, if it is this visitor's and has not ended.
+    pub(super) fn open_chat(&self) -> Option<InteractionId> {
+        let state = self.client.context.state.read();
+        let row = state.conversations.get(&self.conversation())?;
+        (self.owns(row) && !has_ended(row)).then_some(row.id)
     }
 
     /// The frames after the cursor, and whether more are ready. The last batch ends with the status.
@@ -108,7 +118,9 @@ impl Visitor {
         row: Option<&ConversationRow>,
         question: Option<String>,
     ) -> Frame {
-        let state = self.client.context.state.read();
+        let context = &self.client.context;
+        let now = context.now();
+        let state = context.state.read();
         let active = row.filter(|row| row.is_active());
         Frame::Status {
             state: match row {
@@ -119,6 +131,10 @@ impl Visitor {
             },
             online: active.is_some() || self.is_online(&state),
             position: row.and_then(|row| state.conversation_position(row)),
+            wait_ms: row
+                .and_then(ConversationRow::queue_entry)
+                .map(|visit| now.since(visit.entered_at)),
+            typing: active.is_some_and(|row| context.presence.is_typing(row.id, Side::Agent)),
             agent: active.and_then(|row| agent_name(site, row.agent.as_ref()?)),
             survey: question.filter(|_| row.is_some_and(|row| row.survey_pending)),
         }
@@ -154,9 +170,12 @@ impl Visitor {
         Ok(row.filter(|row| self.may_see(row)))
     }
 
+    fn owns(&self, row: &ConversationRow) -> bool {
+        row.account == self.client.account && row.party.address == self.address
+    }
+
     fn may_see(&self, row: &ConversationRow) -> bool {
-        row.account == self.client.account
-            && row.party.address == self.address
+        self.owns(row)
             && row
                 .closed()
                 .is_none_or(|(at, _)| self.client.context.now().since(at) < limits::CHAT_RESUME_MS)
