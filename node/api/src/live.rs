@@ -71,7 +71,7 @@ pub struct Agent {
     /// Offered and active web chats. They make the state `talking` without a `call`, unless calls may interrupt them.
     #[serde(default)]
     pub chats: u64,
-    /// Whether the inbox is connected, as chat offers require; `null` on a site without web chat.
+    /// Whether the inbox is connected, as chat offers require; `null` unless the agent serves a web chat.
     #[serde(default)]
     pub inbox_connected: Option<bool>,
     /// Queues the agent serves, including loans.

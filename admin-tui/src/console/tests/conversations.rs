@@ -49,3 +49,17 @@ fn a_supervisor_sees_why_a_chat_waits_and_resolves_problems() {
         );
     }
 }
+
+#[test]
+fn agents_are_shown_as_chatting_or_without_an_inbox() {
+    let mut agents = [("agent001", "talking"), ("agent002", "ready")]
+        .map(|(id, state)| super::agent(id, "Li Na", state, None));
+    (agents[0].chats, agents[1].inbox_connected) = (2, Some(false));
+    let mut desk = Desk::new();
+    desk.answer(TopicResponse::Agents(agents.to_vec()));
+    desk.keys("3");
+    let screen = desk.screen((100, 24));
+    for text in ["chatting", "chats: 2", "inbox offline"] {
+        assert!(screen.contains(text), "{screen}");
+    }
+}

@@ -33,8 +33,10 @@ pub static COLUMNS: [Column; 7] = [
 ];
 
 /// An agent's state, abbreviated for the overview's narrow column.
-fn short_state(look: &ViewContext<'_>, state: &str) -> Cell {
-    let label = look.display_state(state).replace("not ready", "not rdy");
+fn short_state(label: &str, state: &str) -> Cell {
+    let label = label
+        .replace("not ready", "not rdy")
+        .replace("chatting", "in chat");
     text_cell(&label).tone(agent_tone(state))
 }
 
@@ -44,7 +46,7 @@ pub fn attention_grid(look: &ViewContext<'_>) -> Grid {
     let first = notices.iter().map(|agent| {
         let cells = vec![
             text_cell(&short_label(look.model, &agent.id, agent.name.as_deref())),
-            short_state(look, &agent.state),
+            short_state(&notice_state(look, agent), &agent.state),
             duration_cell(look.since(&agent.since_at)),
             text_cell(&why(look, agent)),
         ];
@@ -59,13 +61,20 @@ pub fn attention_grid(look: &ViewContext<'_>) -> Grid {
     let others = others.into_iter().map(|agent| {
         let cells = vec![
             text_cell(&short_label(look.model, &agent.id, agent.name.as_deref())),
-            short_state(look, &agent.state),
+            short_state(&look.agent_state(agent), &agent.state),
             duration_cell(look.since(&agent.since_at)),
             remark(look, agent),
         ];
         row(TargetKind::Agent, &agent.id, cells)
     });
     Grid::new(&NOTICES, first.chain(others).collect(), look.words)
+}
+
+fn notice_state(look: &ViewContext<'_>, notice: &BoardAgent) -> String {
+    match look.model.agent(&notice.id) {
+        Some(agent) if agent.state == notice.state => look.agent_state(agent),
+        _ => look.display_state(&notice.state),
+    }
 }
 
 fn why(look: &ViewContext<'_>, agent: &BoardAgent) -> String {
@@ -109,7 +118,7 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
         let queues = agent.queues.join(" ");
         let cells = vec![
             text_cell(&agent_label(agent.name.as_deref(), &agent.id)),
-            text_cell(&look.display_state(&agent.state)).tone(agent_tone(&agent.state)),
+            text_cell(&look.agent_state(agent)).tone(agent_tone(&agent.state)),
             duration_cell(look.since(&agent.since_at)),
             remark(look, agent),
             optional_text_cell(agent.extension.as_deref()),
@@ -132,7 +141,12 @@ fn remark(look: &ViewContext<'_>, agent: &Agent) -> Cell {
         }
         (None, false) => agent.reason.clone(),
     };
-    let parts: Vec<String> = caller.into_iter().chain(next).collect();
+    let chats = (agent.chats > 0)
+        .then(|| look.format("chats: {n}", &[("n", agent.chats.to_string().as_str())]));
+    let is_offline =
+        agent.inbox_connected == Some(false) && (agent.state == "ready" || agent.chats > 0);
+    let inbox = is_offline.then(|| look.translate("inbox offline").to_owned());
+    let parts: Vec<String> = [caller, chats, next, inbox].into_iter().flatten().collect();
     let is_pending = agent.next_sign_out || agent.next_pause.is_some();
     let tone = if is_pending { Tone::Warn } else { Tone::Plain };
     match parts.as_slice() {
@@ -168,7 +182,7 @@ pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     lines.extend([
         look.field(
             "state",
-            text_cell(&look.display_state(&agent.state)).tone(agent_tone(&agent.state)),
+            text_cell(&look.agent_state(agent)).tone(agent_tone(&agent.state)),
         ),
         look.field("duration", duration_cell(look.since(&agent.since_at))),
         look.field("since", text_cell(&look.model.local_time(&agent.since_at))),

@@ -169,7 +169,7 @@ pub fn global_search(look: &ViewContext<'_>, filter: &str) -> Grid {
             text_cell(&agent_label(agent.name.as_deref(), &agent.id)),
             text_cell(look.translate("agent")),
             optional_text_cell(agent.extension.as_deref()),
-            text_cell(&look.display_state(&agent.state)).tone(agent_tone(&agent.state)),
+            text_cell(&look.agent_state(agent)).tone(agent_tone(&agent.state)),
         ];
         row(TargetKind::Agent, &agent.id, cells)
     });

@@ -98,6 +98,16 @@ impl ViewContext<'_> {
         self.since(time).map(text::duration).unwrap_or_default()
     }
 
+    /// An agent's state. The API reports a chat as `talking`, like a call.
+    pub fn agent_state(&self, agent: &strowger_api::Agent) -> String {
+        match agent.state.as_str() {
+            "talking" if agent.chats > 0 && agent.call.is_none() => {
+                self.translate("chatting").to_owned()
+            }
+            state => self.display_state(state),
+        }
+    }
+
     /// A state as people read it: `wrap_up` becomes wrap-up, and `bridged` talking.
     pub fn display_state(&self, state: &str) -> String {
         let state = state.replace('_', "-");

@@ -228,7 +228,7 @@ pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     agents.sort_by_key(|agent| place(&agent.state));
     for agent in agents {
         let who = agent_label(agent.name.as_deref(), &agent.id);
-        let state = look.display_state(&agent.state);
+        let state = look.agent_state(agent);
         let (who, state) = (text::fit(&who, 24), text::fit(&state, 11));
         let party = super::agents::remote_party(look, agent).unwrap_or_default();
         let reason = agent.reason.as_deref().unwrap_or(&party);

@@ -114,6 +114,20 @@ fn levels(skills: &BTreeMap<SkillName, u8>) -> BTreeMap<String, u8> {
         .collect()
 }
 
+/// True if one of the agent's queues has a web chat that the agent has capacity for.
+fn serves_chat(state: &State, row: &AgentRow) -> bool {
+    let Some(site) = state.site(&row.tenant) else {
+        return false;
+    };
+    let spec = site.agents.get(&row.id);
+    let mut chats = site
+        .accounts
+        .iter()
+        .filter(|(id, _)| id.medium() == Medium::Chat);
+    spec.is_some_and(|spec| spec.capacity_for(Medium::Chat) > 0)
+        && chats.any(|(_, chat)| row.queues(spec).any(|queue| *queue == chat.queue))
+}
+
 /// Agents.
 pub fn agents(state: &State) -> Vec<api::Agent> {
     // Times are counted up to the time of the log, so that every node shows the same.
@@ -152,8 +166,7 @@ pub fn agents(state: &State) -> Vec<api::Agent> {
                 call: call.map(|call| call.id.to_string()),
                 with: call.and_then(|call| agent_activity::party_of(state, call, row)),
                 chats: row.inbox.load(Medium::Chat) as u64,
-                inbox_connected: state
-                    .uses_chat()
+                inbox_connected: serves_chat(state, row)
                     .then(|| state.has_inbox_for(row, Medium::Chat)),
                 queues: row.queues(spec).map(ToString::to_string).collect(),
                 loans: row
