@@ -1,6 +1,7 @@
 //! Web chat over its WebSocket: resuming, isolation, limits, callbacks and the survey.
 
 mod browser;
+mod presence;
 
 use std::time::Duration;
 
@@ -32,7 +33,9 @@ fn get(cluster: &Cluster, path: &str) -> Value {
     cluster.api(2).get(path).expect("node 2 is up").json
 }
 
+/// Also connects the inbox.
 fn sign_in(cluster: &Cluster, agent: &str) {
+    get(cluster, &format!("/v1/agents/{agent}/inbox"));
     post(
         cluster,
         "/v1/commands",

@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use serde_json::json;
-use strowger_api::{Agent, Conversation, ops};
+use strowger_api::{Agent, AgentInbox, Conversation, ops};
 
 use super::clerk::DemoDesk;
 
 /// The agents' reaction time.
 const INTERVAL: Duration = Duration::from_secs(1);
+/// The intervals between the polls that keep their inboxes connected.
+const INBOX_ROUNDS: u32 = 15;
 const GREETING: &str = "Hello! I am a simulated agent. To answer this chat yourself, run \
     `strowger user add me --agent a1`, open the link that it prints, and sign in.";
 const REPLY: &str =
@@ -16,7 +18,12 @@ const REPLY: &str =
 
 /// Works the chats of the `simulated` agents for ever.
 pub(super) async fn run(clerk: DemoDesk, simulated: Vec<String>) {
-    loop {
+    for round in (0..INBOX_ROUNDS).cycle() {
+        for agent in simulated.iter().filter(|_| round == 0) {
+            clerk
+                .get::<AgentInbox>(&ops::interaction_inbox(agent).to_string())
+                .await;
+        }
         tokio::time::sleep(INTERVAL).await;
         let chats: Vec<Conversation> = clerk
             .get(ops::interaction_list().param("channel", "chat").target())
@@ -40,7 +47,9 @@ async fn work(clerk: &DemoDesk, chat: &Conversation, simulated: &[String]) {
         .await
         .unwrap_or_default();
     let real = agents.iter().find(|agent| {
-        !simulated.contains(&agent.id) && ["ready", "no_phone"].contains(&agent.state.as_str())
+        !simulated.contains(&agent.id)
+            && agent.inbox_connected == Some(true)
+            && ["ready", "no_phone"].contains(&agent.state.as_str())
     });
     let (path, body) = match (chat.state.as_str(), real) {
         ("offered", _) => (

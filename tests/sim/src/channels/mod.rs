@@ -3,6 +3,7 @@
 
 pub mod connector;
 mod desktop;
+mod presence;
 pub mod providers;
 
 use strowger_core::conversation::sms::SmsChange;
@@ -44,6 +45,7 @@ pub fn step(sim: &Sim) {
         let pause = world.chance.within(1, STEP_MS_MAX);
         world.after(pause, Event::Converse);
     }
+    sim.propose_at_any_node(|world, _, state| presence::choose(world, state).map(command));
     sim.propose_at_any_node(|world, node, state| {
         if state.site(&tenant())?.accounts.is_empty() {
             // The accounts have waited for the rolling upgrade.

@@ -18,6 +18,14 @@ const ATTACH: &str =
     transfer.items.add(new File(['two years'], '保修.txt'));
     input.files = transfer.files;
     input.dispatchEvent(new Event('change')); }";
+const PASTE: &str =
+    "{ const canvas = document.createElement('canvas'), clipboardData = new DataTransfer();
+    canvas.getContext('2d').fillRect(20, 20, 260, 110);
+    canvas.toBlob((blob) => {
+      clipboardData.items.add(new File([blob], 'leak.png', { type: blob.type }));
+      const text = document.getElementById('strowger-chat').shadowRoot.getElementById('text');
+      text.dispatchEvent(new ClipboardEvent('paste', { clipboardData }));
+    }); }";
 
 fn widget(selector: &str) -> String {
     format!("#strowger-chat >>> {selector}")
@@ -65,6 +73,7 @@ fn visitor_and_agent_chat_across_a_node_failure() {
     agent.assert_accessible("chat-offer");
     agent.click("#accept");
     visitor.shows_in(TIMEOUT, &widget("#status"), "Li Na");
+    agent.shows_in(TIMEOUT, "#presence", "Page: http://127.0.0.1:8099/");
     reply_from_a_reloaded_draft(&mut agent);
     visitor.reload();
     for text in [MARKUP, "Hello.\nWe deliver", "保修.txt"] {
@@ -152,6 +161,45 @@ fn transfer(cluster: &Cluster, agent: &mut Browser) {
         "Charged twice"
     );
     assert_eq!(visitor.messages.len(), 1, "the note is internal");
+}
+
+#[test]
+#[ignore = "make test-long PART=browser"]
+fn typing_pictures_and_departure_reach_the_other_screen() {
+    let Some(chromium) = browser::install() else {
+        return;
+    };
+    browser::axe_source();
+    let cluster = start("");
+    let mut agent = page(&cluster, &chromium);
+    agent.resize((1366, 680));
+    sign_in(&cluster, "a1");
+    let mut visitor = shop(&chromium, "en");
+    visitor.click(&widget("#launcher"));
+    visitor.shows_in(TIMEOUT, &widget("#status"), "online");
+    visitor.run(PASTE);
+    visitor.shows_in(TIMEOUT, &widget("#notice"), "with your first message");
+    submit(&mut visitor, &widget("#text"), "It leaks");
+    visitor.shows_in(TIMEOUT, &widget("#activity"), "Waiting time: 0:");
+    agent.shows_in(TIMEOUT, "#presence", "Waiting for a reply");
+    agent.click("#accept");
+    let preview = format!("{}?.width", element(&widget("canvas")));
+    eventually(TIMEOUT, "both sides see the picture", || {
+        (visitor.run(&preview) == 240
+            && agent.run("document.querySelector('#transcript img')?.naturalWidth") == 300)
+            .then_some(())
+    });
+
+    visitor.run("document.body = document.body.cloneNode(true); history.pushState(null, '', '/cart?token=1')");
+    agent.shows_in(TIMEOUT, "#presence", "8099/cart");
+    agent.fill("#reply", "One mo");
+    visitor.shows_in(TIMEOUT, &widget("#activity"), "Li Na is typing");
+    visitor.assert_accessible("chat-picture");
+    visitor.fill(&widget("#text"), "Also");
+    agent.shows_in(TIMEOUT, "#typing", "is typing");
+    agent.assert_accessible("chat-presence");
+    drop(visitor);
+    agent.shows_in(TIMEOUT, "#presence", "Visitor has left");
 }
 
 #[test]

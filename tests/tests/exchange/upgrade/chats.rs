@@ -45,6 +45,9 @@ pub struct Chats {
 impl Chats {
     pub fn start(cluster: &Apart) -> Self {
         let nodes: Vec<Api> = cluster.numbers().map(|node| cluster.api(node)).collect();
+        nodes[0]
+            .get(&format!("/v1/agents/{AGENT}/inbox"))
+            .expect("the inbox connects");
         let rounds = Arc::new(AtomicUsize::new(0));
         let stop = Arc::new(AtomicBool::new(false));
         let (completed, stopped) = (Arc::clone(&rounds), Arc::clone(&stop));

@@ -30,6 +30,7 @@ pub fn store(fixture: &Fixture, api: &Api) {
 }
 
 fn store_closed_chat(fixture: &Fixture, api: &Api) {
+    api.get("/v1/agents/a3/inbox").expect("the inbox connects");
     let mut visitor = Visitor::new(api.base(), 1);
     visitor.say("我的订单在哪里?");
     let chat = assigned(api, "chat");

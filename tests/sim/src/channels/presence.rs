@@ -1,0 +1,24 @@
+//! The presence monitor's commands: inboxes and chat visitors disconnect and return.
+
+use strowger_core::conversation::ConversationChange;
+use strowger_core::limits::CONVERSATION_BATCH;
+use strowger_core::state::State;
+
+use crate::world::World;
+
+/// Changes based on one node's rows, which may be stale. After the faults, everybody reconnects.
+pub(super) fn choose(world: &mut World, state: &State) -> Option<ConversationChange> {
+    if !state.has_level(3) || !state.uses_chat() || !world.chance.once_in(300) {
+        return None;
+    }
+    let changes: Vec<_> = state
+        .chat_participants()
+        .filter(|(_, is_connected)| match is_connected {
+            true => !world.calm && world.chance.once_in(30),
+            false => world.chance.once_in(400),
+        })
+        .map(|(participant, is_connected)| (participant, !is_connected))
+        .take(CONVERSATION_BATCH)
+        .collect();
+    (!changes.is_empty()).then_some(ConversationChange::Presence(changes))
+}
