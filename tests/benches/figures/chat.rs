@@ -1,5 +1,7 @@
 //! Web chat under load: latency to the agent's screen, memory, and the effect on call set-up.
 
+mod seed;
+
 use std::collections::HashMap;
 use std::fmt::Write as _;
 use std::path::Path;
@@ -23,23 +25,34 @@ use crate::{CALL_RATE, checked, extension, write_users};
 const OPEN: usize = 1_000;
 const AGENTS: u32 = 100;
 const STORED: f64 = 100_000.0;
-/// Concurrent visitors that create the stored conversations.
-const WRITERS: usize = 100;
-/// Between two messages of all open chats together.
-const INTERVAL: Duration = Duration::from_millis(20);
+/// Messages on screen before the first sample.
+const TRANSCRIPT: usize = 200;
+const SAMPLES: f64 = 500.0;
+/// Between two messages of one visitor.
+const INTERVAL: Duration = Duration::from_secs(20);
 /// Between two messages of the chat on screen.
-const PROBE_INTERVAL: Duration = Duration::from_millis(100);
+const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// A message's text is the time at which it was sent.
+const LOAD_EARLIER: &str = "document.querySelector('#transcript .earlier')?.click();
+    document.querySelectorAll('#transcript .bubble').length";
+/// A message's text is the time at which it was sent. A timer set in an animation frame fires after layout and paint.
 const OBSERVE: &str = "window.latencies = [];
-    new MutationObserver((changes) => changes.flatMap((change) => [...change.addedNodes]).forEach((bubble) =>
-        requestAnimationFrame(() => latencies.push(Date.now() - parseInt(bubble.querySelector('p').textContent, 16)))
-    )).observe(document.querySelector('#transcript > div'), { childList: true })";
+    new MutationObserver((changes) => changes.flatMap((change) => [...change.addedNodes]).forEach((node) => {
+        const sent = /<([0-9a-f]+)>/.exec(node.textContent);
+        if (sent) requestAnimationFrame(() => setTimeout(() => latencies.push(Date.now() - parseInt(sent[1], 16))));
+    })).observe(document.querySelector('#transcript'), { childList: true, subtree: true })";
 
 /// Measures and writes the section.
 pub fn measure(text: &mut String) {
     let (chromium, scale) = (browser::install(), asked("SCALE", 1.0));
-    let cluster = Cluster::start_with("figures.toml", write_site);
+    let [open, stored] = [OPEN as f64, STORED].map(|count| (count * scale.min(1.0)) as usize);
+    let (mut cluster, began) = (
+        Cluster::start_with("figures.toml", write_site),
+        Instant::now(),
+    );
+    let entries = seed::closed_chats(&mut cluster, stored);
+    assert!(entries <= AGENTS as usize, "each token commits one entry");
+    eprintln!("{stored} chats seeded in {:.0?}", began.elapsed());
     let (apis, pids) = (cluster.apis(), [1, 2, 3].map(|node| cluster.pid(node)));
     let token = |n| {
         cluster
@@ -70,21 +83,7 @@ pub fn measure(text: &mut String) {
     call_setup(&server, CALL_RATE);
     let alone = call_setup(&server, calls);
 
-    let stored = store(&apis, (STORED * scale) as usize);
-    let mut visitors: Vec<Visitor> = (0..OPEN)
-        .map(|n| Visitor::new(apis[n % 3].base(), WRITERS + n))
-        .collect();
-    visitors.iter_mut().for_each(|visitor| visitor.say("hello"));
-    let inbox = apis[0].get("/v1/agents/a0/inbox").expect("an inbox").json;
-    let first = inbox["interactions"][0]["id"]
-        .as_str()
-        .expect("a0 has chats");
-    let mut probe = visitors.remove(
-        visitors
-            .iter()
-            .position(|one| one.path().ends_with(first))
-            .expect("its visitor"),
-    );
+    let (mut probe, mut visitors) = open_chats(&apis, open);
     let is_running = &AtomicBool::new(true);
     let (loaded, on_screen, fetched) = scope(|threads| {
         let desktops = tokens
@@ -96,7 +95,7 @@ pub fn measure(text: &mut String) {
             .map(|(n, api)| threads.spawn(move || follow(&api, n, is_running)))
             .collect();
         threads.spawn(|| {
-            send(&mut visitors, INTERVAL, |_| {
+            send(&mut visitors, INTERVAL / open as u32, |_| {
                 is_running.load(Ordering::Relaxed)
             })
         });
@@ -104,7 +103,7 @@ pub fn measure(text: &mut String) {
         let _stop = Stop(is_running);
         let loaded = call_setup(&server, calls);
         let on_screen =
-            chromium.map(|chromium| watch(&chromium, &url, &mut probe, (200.0 * scale) as u32));
+            chromium.map(|chromium| watch(&chromium, &url, &mut probe, (SAMPLES * scale) as u32));
         is_running.store(false, Ordering::Relaxed);
         let fetched: Vec<f64> = desktops
             .into_iter()
@@ -115,8 +114,9 @@ pub fn measure(text: &mut String) {
     let memory_mb = pids.map(resident_kib).into_iter().fold(0.0, f64::max) * 1.024e-3;
     let _ = writeln!(
         text,
-        "## Web chat\n\n{OPEN} open chats with {AGENTS} agents, beside {stored} closed one-message conversations. Each \
-         visitor writes every 20 s. One agent uses Chromium and watches a chat with ten messages a second; the others \
+        "## Web chat\n\n{open} open chats with {AGENTS} agents, beside {stored} closed one-message conversations. Each \
+         visitor writes every 20 s. One agent uses Chromium on another node than the visitor, and watches a chat that \
+         starts at {TRANSCRIPT} messages and gets four more a second. A sample ends after the paint. The other agents \
          make the inbox's requests without a browser. Calls arrive at {CALL_RATE} a second, before Chromium starts.\n\n\
          | Latency | p50, ms | p99, ms | Samples |\n|---|---|---|---|"
     );
@@ -161,14 +161,14 @@ fn write_site(directory: &Path) {
     let path = directory.join("figures.toml");
     let mut site = std::fs::read_to_string(&path).expect("the fixture was copied");
     site.push_str(
-        "[[queue]]\nname = 'main'\n[[chat]]\nname = 'web'\nqueue = 'main'\nauto_accept = true\n\
+        "[[queue]]\nname = 'main'\n[[chat]]\nname = 'web'\nqueue = 'main'\nauto_accept = true\nreply_s = 0\n\
          connections_per_address = 10000\nchats_per_hour = 1000000\nmessages_per_minute = 1000000\n",
     );
     for n in 0..AGENTS {
         let (extension, capacity) = (extension(EXTENSIONS + n), OPEN / AGENTS as usize);
         let _ = writeln!(
             site,
-            "[[agent]]\nid = 'a{n}'\nextension = '{extension}'\nqueues = ['main']\nsigned_in = true\ncapacity = {{ chat = {capacity} }}"
+            "[[agent]]\nid = 'a{n}'\nextension = '{extension}'\nqueues = ['main']\nsigned_in = true\nassume_inbox = true\ncapacity = {{ chat = {capacity} }}"
         );
     }
     std::fs::write(path, site).expect("a temporary directory");
@@ -184,36 +184,25 @@ fn call_setup(server: &Server, calls: u32) -> Vec<f64> {
     counts.response_ms
 }
 
-/// Opens and closes about `count` chats, and returns how many.
-fn store(apis: &[Api], count: usize) -> usize {
-    let each = count.div_ceil(WRITERS);
-    scope(|threads| {
-        for writer in 0..WRITERS {
-            let api = apis[writer % 3].with_own_connections();
-            threads.spawn(move || {
-                let mut visitor = Visitor::new(api.base(), writer);
-                for n in 0..each {
-                    let text = format!("Where is my order {writer}-{n}? It was due on Monday.");
-                    let message = json!({"type": "message", "id": n.to_string(), "text": text});
-                    // This phase saturates the nodes, so a request may time out. Both are idempotent.
-                    eventually(TIMEOUT, "the chat is stored", || {
-                        if visitor.request(&message).is_none() {
-                            visitor.connect(api.base());
-                        }
-                        (visitor.messages.last()?["text"] == text).then_some(())
-                    });
-                    let path = format!("{}/commands", visitor.path());
-                    eventually(TIMEOUT, "the chat is closed", || {
-                        api.post(&path, &json!({"type": "close"}))
-                            .ok()
-                            .filter(|response| response.status == 200)
-                    });
-                    visitor.messages.clear();
-                }
-            });
-        }
-    });
-    each * WRITERS
+/// Opens the chats. Returns the visitor of the first chat in a0's inbox, with its long transcript, and the others.
+fn open_chats(apis: &[Api], count: usize) -> (Visitor, Vec<Visitor>) {
+    let mut visitors: Vec<Visitor> = (0..count)
+        .map(|n| Visitor::new(apis[n % 3].base(), n))
+        .collect();
+    visitors.iter_mut().for_each(|visitor| visitor.say("hello"));
+    let inbox = apis[0].get("/v1/agents/a0/inbox").expect("an inbox").json;
+    let first = inbox["interactions"][0]["id"]
+        .as_str()
+        .expect("a0 has chats");
+    let position = visitors.iter().position(|one| one.path().ends_with(first));
+    let mut probe = visitors.remove(position.expect("its visitor"));
+    probe.connect(apis[0].base()).expect("node 1 is up");
+    for n in 2..=TRANSCRIPT {
+        probe.say(&format!(
+            "Message {n}: the parcel was due on Monday, and is not here."
+        ));
+    }
+    (probe, visitors)
 }
 
 fn now_ms() -> u128 {
@@ -226,7 +215,7 @@ fn send(visitors: &mut [Visitor], interval: Duration, continues: impl Fn(u32) ->
     for n in (0..u32::MAX).take_while(|n| continues(*n)) {
         sleep((interval * n).saturating_sub(began.elapsed()));
         let message =
-            json!({"type": "message", "id": n.to_string(), "text": format!("{:x}", now_ms())});
+            json!({"type": "message", "id": n.to_string(), "text": format!("<{:x}>", now_ms())});
         visitors[n as usize % count]
             .write(&message)
             .expect("the chat is open");
@@ -255,8 +244,14 @@ fn follow(api: &Api, agent: usize, is_running: &AtomicBool) -> Vec<f64> {
                 .list(&format!("/v1/interactions/{id}/messages?after={after}"))
                 .expect("messages")
             {
-                let sent_ms = u128::from_str_radix(message["text"].as_str().expect("a text"), 16)
-                    .expect("a time");
+                let sent_ms = u128::from_str_radix(
+                    message["text"]
+                        .as_str()
+                        .expect("a text")
+                        .trim_matches(['<', '>']),
+                    16,
+                )
+                .expect("a time");
                 latencies.push((now_ms() - sent_ms) as f64);
                 *after += 1;
             }
@@ -269,7 +264,10 @@ fn follow(api: &Api, agent: usize, is_running: &AtomicBool) -> Vec<f64> {
 fn watch(chromium: &Path, url: &str, visitor: &mut Visitor, count: u32) -> Vec<f64> {
     let mut page = Browser::start(chromium, (1366, 768));
     page.open(url);
-    page.shows_in(TIMEOUT, "#transcript", "hello");
+    page.shows_in(TIMEOUT, "#transcript", &format!("Message {TRANSCRIPT}:"));
+    eventually(TIMEOUT, "the whole transcript is loaded", || {
+        (page.run(LOAD_EARLIER) == TRANSCRIPT).then_some(())
+    });
     // Chromium's start-up would compete with the nodes.
     sleep(Duration::from_secs(3));
     page.run(OBSERVE);

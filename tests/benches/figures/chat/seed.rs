@@ -1,0 +1,161 @@
+//! Seeds closed chats offline: the real `apply` runs once, and its history rows are copied into each stopped node.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use strowger_cluster::log_copy::LogEntry;
+use strowger_cluster::offline::{AsOf, RawStore, Replay};
+use strowger_core::conversation::{
+    ConversationAction, ConversationChange, ConversationParty, InboundMessage, MessageContent,
+};
+use strowger_core::ports::{EntryMeta, Machine, Proposal, RequestId, Rows, RowsRead, Table};
+use strowger_core::state::command::Command;
+use strowger_core::state::engine::machine::encode_command;
+use strowger_core::state::{ExchangeMachine, SharedState};
+use strowger_kit::rows::Recorder;
+use strowger_tests::cluster::Cluster;
+use strowger_tests::poll::eventually;
+
+/// Chats that one entry opens and the next closes.
+const WAVE: usize = 2_500;
+const TABLES: [Table; 3] = [
+    Table::ClosedConversation,
+    Table::ConversationMessage,
+    Table::ConversationIndex,
+];
+const BACKFILL_TIMEOUT: Duration = Duration::from_secs(1_800);
+
+/// Restarts the cluster with `count` closed chats, indexed for search. Their ids derive from the next log indexes, so
+/// the caller must commit the returned number of entries before it opens a chat.
+pub fn closed_chats(cluster: &mut Cluster, count: usize) -> usize {
+    let directories: [PathBuf; 3] = [1, 2, 3].map(|node| {
+        cluster.end(node);
+        cluster.node_file(node).with_file_name("data")
+    });
+    let history = generate(&directories[0], count);
+    for data in &directories {
+        let mut store = Replay::scratch(&data.join("store"), Box::new(history.clone()))
+            .expect("a stopped node");
+        store
+            .apply(&entry(0, Vec::new()))
+            .and_then(|()| store.commit())
+            .expect("disk space");
+        if data.join("reporting").exists() {
+            std::fs::remove_dir_all(data.join("reporting")).expect("writable");
+        }
+    }
+    cluster.restart_all_with(&[]);
+    for api in cluster.apis() {
+        eventually(BACKFILL_TIMEOUT, "the search index is rebuilt", || {
+            std::thread::sleep(Duration::from_secs(1));
+            api.list("/v1/reporting")?
+                .iter()
+                .all(|copy| copy["state"] == "current")
+                .then_some(())
+        });
+        let found = api.list("/v1/interactions?state=closed&address=visitor-0");
+        assert_eq!(
+            found.map(|chats| chats.len()),
+            Some(1),
+            "{} has the history",
+            api.base()
+        );
+    }
+    2 * count.div_ceil(WAVE)
+}
+
+fn generate(data: &Path, count: usize) -> History {
+    let (store, state) = (
+        RawStore::open(data).expect("a stopped node"),
+        SharedState::default(),
+    );
+    let machine = ExchangeMachine::new(state.clone(), Box::new(Recorder::default()));
+    let mut replay = Replay::stopped(&store, Box::new(machine));
+    replay.load().expect("readable");
+    let mut apply = |changes: Vec<ConversationChange>| {
+        let index = state.read().meta.index + 1;
+        replay.apply(&entry(index, changes)).expect("applied");
+    };
+    for first in (0..count).step_by(WAVE) {
+        apply((first..count.min(first + WAVE)).map(question).collect());
+        let close = |&id| ConversationChange::Act {
+            id,
+            agent: None,
+            action: ConversationAction::Close {
+                outcome: None,
+                note: String::new(),
+            },
+        };
+        let changes = state.read().conversations.keys().map(close).collect();
+        apply(changes);
+    }
+    let mut rows = Vec::new();
+    let copied = replay.for_each(AsOf::Applied, &TABLES, |table, key, value| {
+        rows.push((table, key.to_vec(), value));
+        Ok(())
+    });
+    copied.expect("readable");
+    assert_eq!(
+        rows.iter()
+            .filter(|row| row.0 == Table::ClosedConversation)
+            .count(),
+        count
+    );
+    History(rows)
+}
+
+fn question(n: usize) -> ConversationChange {
+    ConversationChange::Receive(InboundMessage {
+        account: "chat:web".into(),
+        from: ConversationParty {
+            address: format!("visitor-{n}"),
+            ..ConversationParty::default()
+        },
+        content: MessageContent::text(format!("Where is my order {n}? It was due on Monday.")),
+        dedup: Some(n.to_string()),
+        ..InboundMessage::default()
+    })
+}
+
+fn entry(index: u64, changes: Vec<ConversationChange>) -> LogEntry {
+    let proposals = (index * WAVE as u64..)
+        .zip(changes)
+        .map(|(sequence, change)| Proposal {
+            // Not a daemon's node number, whose requests would count as repeats.
+            request: RequestId {
+                node: 4,
+                incarnation: 1,
+                sequence,
+            },
+            command: encode_command(&Command::Conversation {
+                tenant: "demo".into(),
+                change: Box::new(change),
+            }),
+        });
+    LogEntry {
+        index,
+        stamp_ms: super::now_ms() as u64,
+        proposals: proposals.collect(),
+    }
+}
+
+/// A machine that only writes these rows.
+#[derive(Clone)]
+struct History(Vec<(Table, Vec<u8>, Vec<u8>)>);
+
+impl Machine for History {
+    fn apply(&mut self, rows: &mut dyn Rows, _: EntryMeta, _: &[Proposal]) -> Vec<Vec<u8>> {
+        for (table, key, value) in self.0.drain(..) {
+            rows.put(table, &key, value);
+        }
+        Vec::new()
+    }
+
+    fn restore(&mut self, _: &dyn RowsRead) {}
+
+    fn on_published(&mut self, _: u64) {}
+
+    fn state_hash(&self) -> [u8; 16] {
+        [0; 16]
+    }
+}
