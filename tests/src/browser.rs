@@ -36,8 +36,10 @@ const VIOLATIONS: &str = "axe.run().then(({ violations }) => violations
 
 /// An open page; the browser ends when this is dropped.
 pub struct Browser {
-    child: Child,
-    _profile: TempDir,
+    /// The process and its profile; `None` for a further tab.
+    process: Option<(Child, TempDir)>,
+    /// The page's DevTools URL.
+    url: String,
     socket: WebSocket<MaybeTlsStream<TcpStream>>,
     asked: u64,
 }
@@ -135,13 +137,29 @@ impl Browser {
             let mut pages = pages.filter(|page| page["type"] == "page");
             Some(pages.next()?["webSocketDebuggerUrl"].as_str()?.to_owned())
         });
-        let (socket, _) = tungstenite::connect(page).expect("the page can be worked");
+        Self::attach(page, Some((child, profile)))
+    }
+
+    fn attach(url: String, process: Option<(Child, TempDir)>) -> Self {
+        let (socket, _) = tungstenite::connect(url.as_str()).expect("DevTools accepts");
         Self {
-            child,
-            _profile: profile,
+            process,
+            url,
             socket,
             asked: 0,
         }
+    }
+
+    /// Opens another tab of the same profile, in a window of its own.
+    #[must_use]
+    pub fn new_tab(&mut self) -> Self {
+        let target = self.ask(
+            "Target.createTarget",
+            &json!({"url": "about:blank", "newWindow": true}),
+        );
+        let id = target["targetId"].as_str().expect("a new tab");
+        let (base, _) = self.url.rsplit_once('/').expect("a URL with a path");
+        Self::attach(format!("{base}/{id}"), None)
     }
 
     /// Gives a command of the DevTools protocol and returns its result.
@@ -154,6 +172,12 @@ impl Browser {
                 continue;
             };
             let answer: Value = serde_json::from_str(&text).expect("JSON");
+            if answer["method"] == "Page.javascriptDialogOpening" {
+                let accept = json!({"id": 0, "method": "Page.handleJavaScriptDialog", "params": {"accept": true}});
+                self.socket
+                    .send(Message::text(accept.to_string()))
+                    .expect("it reads");
+            }
             // Events have no id.
             if answer["id"] == self.asked {
                 return answer["result"].clone();
@@ -163,7 +187,12 @@ impl Browser {
 
     /// Opens an address.
     pub fn open(&mut self, url: &str) {
-        self.ask("Page.navigate", &json!({"url": url}));
+        // Chromium aborts its requests when an interface changes, as in a new network namespace.
+        eventually(START_MAX, "the network is stable", || {
+            let result = self.ask("Page.navigate", &json!({"url": url}));
+            let error = result["errorText"].as_str().unwrap_or_default();
+            (!error.ends_with("_CHANGED")).then_some(())
+        });
     }
 
     /// Reloads the page, and waits for the new document.
@@ -269,6 +298,45 @@ impl Browser {
         }
     }
 
+    /// Presses the key of each character, wherever the focus is. A newline is Enter.
+    pub fn press_each(&mut self, text: &str) {
+        for key in text.chars() {
+            self.press(&key.to_string().replace('\n', "Enter"));
+        }
+    }
+
+    /// Presses a key with Alt, and with Shift for a capital letter.
+    pub fn shortcut(&mut self, key: &str) {
+        let modifiers = if key.chars().all(char::is_uppercase) {
+            9
+        } else {
+            1
+        };
+        for kind in ["keyDown", "keyUp"] {
+            self.ask(
+                "Input.dispatchKeyEvent",
+                &json!({"type": kind, "key": key, "modifiers": modifiers}),
+            );
+        }
+    }
+
+    /// Runs JavaScript now, and again before the scripts of each later document.
+    pub fn run_in_every_document(&mut self, script: &str) {
+        self.ask("Page.enable", &json!({}));
+        self.ask(
+            "Page.addScriptToEvaluateOnNewDocument",
+            &json!({"source": script}),
+        );
+        self.run(script);
+    }
+
+    /// Delays each HTTP response.
+    pub fn set_latency(&mut self, latency: Duration) {
+        let conditions = json!({"offline": false, "latency": latency.as_millis(), "downloadThroughput": -1, "uploadThroughput": -1});
+        self.ask("Network.enable", &json!({}));
+        self.ask("Network.emulateNetworkConditions", &conditions);
+    }
+
     /// Types text into the field that has the focus.
     pub fn type_text(&mut self, text: &str) {
         self.ask("Input.insertText", &json!({"text": text}));
@@ -284,7 +352,9 @@ impl Browser {
 
 impl Drop for Browser {
     fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        if let Some((child, _)) = &mut self.process {
+            let _ = child.kill();
+            let _ = child.wait();
+        }
     }
 }

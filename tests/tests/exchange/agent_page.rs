@@ -65,7 +65,7 @@ fn an_agent_works_in_a_browser_while_its_node_dies() {
     assert_eq!(phone.register(cluster.service(1), 600), Some(200));
 
     let mut page = page(&cluster, &program);
-    page.press("i");
+    page.shortcut("i");
     await_state(&mut page, "Ready");
     clicked_number_is_a_question(&cluster, &mut page);
 
@@ -76,11 +76,11 @@ fn an_agent_works_in_a_browser_while_its_node_dies() {
     let rings = phone.incoming(0, SOON).expect("the phone rings");
     rings.answer();
     await_state(&mut page, "On call");
-    page.press("n");
+    page.shortcut("n");
     page.type_text("wants tea");
     page.shows_in(SOON, "#noting", "Saved");
     page.press("Escape");
-    page.press("k");
+    page.shortcut("k");
     page.shows(SOON, "New: Complaint");
     page.press("2");
     page.type_text("It leaks");
@@ -102,16 +102,16 @@ fn an_agent_works_in_a_browser_while_its_node_dies() {
     let root = "document.documentElement";
     let beyond = page.run(&format!("{root}.scrollWidth - {root}.clientWidth"));
     assert_eq!(beyond, 0, "the page fits beside another window");
-    page.press("x");
+    page.shortcut("x");
     println!("{}\n", page.shows(SOON, "Wrap-up"));
     assert!(call.ended(SOON).is_some());
-    page.press("r");
+    page.shortcut("r");
     await_state(&mut page, "Ready");
     // It is not due yet.
-    page.press("v");
+    page.shortcut("v");
     page.shows(SOON, "Complaint: It leaks");
     println!("the case that was typed before the kill is opened with the end of wrap-up");
-    page.press("p");
+    page.shortcut("p");
     await_state(&mut page, "Not ready");
     eventually(SOON, "the exchange knows of the pause", || {
         let agents = cluster.any_api().list("/v1/agents")?;
@@ -129,7 +129,7 @@ fn texts_stay_with_their_call(
     page: &mut Browser,
     (phone, caller): (&Phone, &Phone),
 ) {
-    page.press("r");
+    page.shortcut("r");
     await_state(page, "Ready");
     let next_rings = |page: &mut Browser, place: usize| {
         let call = caller.call(cluster.service(2), "4008");
@@ -144,23 +144,17 @@ fn texts_stay_with_their_call(
         let answer = cluster.api(2).post("/v1/commands", &done);
         assert_eq!(answer.expect("it answers").status, 200);
     };
-    let press_each = |page: &mut Browser, text: &str| {
-        // Longer than a key counts as part of a text.
-        std::thread::sleep(Duration::from_millis(1_200));
-        text.chars()
-            .for_each(|letter| page.press(&letter.to_string()));
-    };
 
     let (first, rings) = next_rings(page, 1);
     rings.answer();
     await_state(page, "On call");
-    page.press("n");
+    page.shortcut("n");
     page.type_text("wants a");
     std::thread::sleep(TALK);
     first.hang_up();
     end_talk(page);
     let (second, rings) = next_rings(page, 2);
-    press_each(page, " dryer and more");
+    page.press_each(" dryer and more");
     page.shows(SOON, "for the previous call");
     page.press("Escape");
     assert_eq!(page.run("document.getElementById('note').value"), "");
@@ -172,7 +166,7 @@ fn texts_stay_with_their_call(
 
     rings.answer();
     await_state(page, "On call");
-    page.press("k");
+    page.shortcut("k");
     page.shows(SOON, "New: Complaint");
     page.press("2");
     page.type_text("It is a");
@@ -180,8 +174,8 @@ fn texts_stay_with_their_call(
     second.hang_up();
     end_talk(page);
     let (_third, rings) = next_rings(page, 3);
-    press_each(page, "dryer");
-    page.shows(SOON, "Shortcuts are disabled");
+    page.press_each("dryer");
+    page.shows(SOON, "Your text field has closed");
     assert!(rings.view().ended.is_none(), "no letter has declined it");
     println!("the rest of another text presses no key");
 }
@@ -200,12 +194,12 @@ pub(super) fn hear_each_other(page: &mut Browser, phone: &Baresip) {
 
 /// The browser's echo canceller may take the fake microphone's beep for an echo of the phone's tone, so it is off.
 pub(super) fn start_softphone(page: &mut Browser) {
-    page.run(
+    page.run_in_every_document(
         "{ const devices = navigator.mediaDevices, open = devices.getUserMedia.bind(devices);
            const audio = { echoCancellation: false, noiseSuppression: false, autoGainControl: false };
-           devices.getUserMedia = () => open({ audio });
-           document.getElementById('phone-on').click() }",
+           devices.getUserMedia = () => open({ audio }) }",
     );
+    page.click("#phone-on, #phone-here");
 }
 
 #[test]
@@ -235,11 +229,11 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
     // A direct call reaches the softphone of a signed-out agent.
     phone.dial(&format!("sip:1001@{}", cluster.service(0).ip()));
     println!("{}\n", page.shows(SOON, "Ringing"));
-    page.press(" ");
+    page.shortcut("Enter");
     await_state(&mut page, "On call");
     hear_each_other(&mut page, &phone);
     println!("page and phone hear each other");
-    page.press("m");
+    page.shortcut("m");
     page.shows(SOON, "Unmute");
     // The fake microphone beeps at least once a second.
     eventually(SOON, "the phone hears silence", || {
@@ -247,9 +241,9 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
         std::thread::sleep(TALK);
         (phone.loud_tenths() == before).then_some(())
     });
-    page.press("m");
-    // Space must not hang up.
-    page.press(" ");
+    page.shortcut("m");
+    // Answer must not hang up.
+    page.shortcut("Enter");
     let (code, _, error) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{error}");
     page.shows(SOON, "Transfer");
@@ -267,6 +261,6 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
     });
     hear_each_other(&mut page, &phone);
     println!("they go on after the node of their call was killed");
-    page.press("x");
+    page.shortcut("x");
     assert!(phone.wait_for("CALL_CLOSED", SOON), "{:?}", phone.events());
 }

@@ -82,7 +82,7 @@ fn a_conversation_survives_its_node_and_stays_erased_after_a_restore() {
     });
     assert_eq!(inbox["interactions"][0]["state"], "offered");
     post(&agent, &path("/commands"), &json!({"type": "accept"}));
-    for (token, status) in [(&a2, 404), (&reader, 403)] {
+    for (token, status) in [(&a2, 200), (&reader, 403)] {
         assert_eq!(
             agent
                 .with_token(token)

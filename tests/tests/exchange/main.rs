@@ -45,6 +45,7 @@ mod damage;
 mod databases;
 mod day_two;
 mod dead_phones;
+mod desktop;
 mod dialer;
 mod disks;
 mod display;

@@ -279,7 +279,7 @@ fn call_agent_at_home(blocks_udp: bool) {
     });
     phone.dial(&format!("sip:1001@{}", cluster.service(0).ip()));
     page.shows(SOON, "Ringing");
-    page.press(" ");
+    page.shortcut("Enter");
     page.shows(SOON, "On call");
     hear_each_other(&mut page, &phone);
 
@@ -287,7 +287,7 @@ fn call_agent_at_home(blocks_udp: bool) {
     cluster.kill(cluster.holder(cluster.service(0)));
     hear_each_other(&mut page, &phone);
     eventually(SOON, "the agent hangs up", || {
-        page.press("x");
+        page.shortcut("x");
         phone.wait_for("CALL_CLOSED", SOON / 20).then_some(())
     });
 }

@@ -51,7 +51,7 @@ fn new_agent_handles_a_call_across_a_node_failure() {
     let mut tom = Terminal::start(&cli(&cluster, "tom", "agent"), 24, 80);
     press(&mut tom, "", "SIGNED OUT");
     press(&mut tom, "i", "READY");
-    page.press("a");
+    page.shortcut("a");
     page.type_text("fuchs");
     page.shows_in(TIMEOUT, "dialog", "Ready · 1001");
     page.assert_accessible("directory");
@@ -160,14 +160,14 @@ fn answer_with_ivr_data(page: &mut Browser, call: &Call) {
     page.shows_in(TIMEOUT, "h1", "Anna Meyer");
     page.shows_in(TIMEOUT, "#call-data", "4711");
     page.assert_accessible("ringing");
-    page.press(" ");
+    page.shortcut("Enter");
     await_state(page, "On call");
     hears_audio(page);
     page.fill("#note", "Wants a new dryer");
     page.shows_in(TIMEOUT, "#noting", "Saved");
     page.press("Escape");
 
-    page.press("t");
+    page.shortcut("t");
     page.type_text("1999");
     page.press("Enter");
     page.shows_in(TIMEOUT, "#notice", "number");
@@ -185,7 +185,7 @@ fn wrap_up(page: &mut Browser) {
     await_state(page, "话后整理");
     page.assert_accessible("wrap-up-zh");
     page.click("#language");
-    page.press("1");
+    page.shortcut("1");
     await_state(page, "Ready");
 }
 

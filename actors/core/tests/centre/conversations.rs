@@ -5,6 +5,7 @@ mod messages;
 mod ownership;
 mod presence;
 mod routing;
+mod script;
 mod uploads;
 
 use proptest::prelude::*;

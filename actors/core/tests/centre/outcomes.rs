@@ -25,7 +25,7 @@ fn amy() -> AgentId {
 }
 
 /// A script with two questions. The answer "again" leads back to the first one.
-fn guide() -> AgentScriptSpec {
+pub(crate) fn guide() -> AgentScriptSpec {
     let step = |id: &str, choices: &[(&str, &str)]| {
         let choices = choices.iter().map(|(label, go)| AgentScriptChoice {
             label: (*label).to_owned(),

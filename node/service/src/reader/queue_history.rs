@@ -26,13 +26,10 @@ impl Reader {
     pub async fn open_conversation(&self, id: &str) -> Result<(Self, ConversationRow), ApiError> {
         let reader = self.with_queue_history();
         let row = reader.find::<ConversationRow>(id)?;
-        let holder = row
-            .assignee()
-            .or(row.agent.as_ref().filter(|_| row.closed().is_none()));
         let is_own = self.scope.sees_conversation(&row);
         if self
             .agent()
-            .is_some_and(|agent| !is_own || holder != Some(&agent))
+            .is_some_and(|agent| !is_own || !row.is_held_by(&agent))
         {
             set_audit_target(id);
             let key = format!("{} {}", author_key(self.author), row.id);

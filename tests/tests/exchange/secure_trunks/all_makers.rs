@@ -116,7 +116,7 @@ impl Party {
                     (phone_state(page) == "ringing").then_some(())
                 });
                 page.shows(SOON, "Ringing");
-                page.press(" ");
+                page.shortcut("Enter");
             }
         }
     }
@@ -125,7 +125,7 @@ impl Party {
         match &mut self.maker {
             Maker::Baresip(phone) => phone.hang_up(),
             Maker::Softphone(phone) => phone.hang_up(),
-            Maker::Page(page) => page.press("x"),
+            Maker::Page(page) => page.shortcut("x"),
             Maker::Desk(phone) => present(phone).expect("it talks").hang_up(),
         }
     }
@@ -177,7 +177,7 @@ fn page_as_phone(cluster: &Cluster, program: &Path, hz: u32) -> Maker {
     eventually(SOON, "the page is a phone", || {
         (phone_state(&mut page) == "ready").then_some(())
     });
-    page.press("i");
+    page.shortcut("i");
     page.shows(SOON, "Ready");
     Maker::Page(Box::new(page))
 }

@@ -119,9 +119,9 @@ export function Player(review) {
         onInput=${withValue((ms) => seek(Number(ms)))} />
     </div>
     <div class="row">
-      ${Button(audio.paused ? say('play') : say('qa_pause'), toggle, { id: 'play', icon: audio.paused ? 'play' : 'pause', key: 'k', tone: 'main' })}
-      ${Button('−5 s', () => seek(positionMs() - SKIP_MS), { key: 'j' })}
-      ${Button('+5 s', () => seek(positionMs() + SKIP_MS), { key: 'l' })}
+      ${Button(audio.paused ? say('play') : say('qa_pause'), toggle, { id: 'play', icon: audio.paused ? 'play' : 'pause', key: 'k', isBare: true, tone: 'main' })}
+      ${Button('−5 s', () => seek(positionMs() - SKIP_MS), { key: 'j', isBare: true })}
+      ${Button('+5 s', () => seek(positionMs() + SKIP_MS), { key: 'l', isBare: true })}
       <button title=${say('qa_speed')} onClick=${nextSpeed}>${audio.playbackRate}×</button>
       <span id="position">${clock(now)} / ${clock(lengthMs)}</span>
       <small class="legend customer">▲ ${say('qa_customer')}</small><small class="legend agent">▼ ${say('qa_agent')}</small>
