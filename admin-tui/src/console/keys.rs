@@ -271,6 +271,9 @@ pub static BINDINGS: &[Binding] = bindings![
     "x" [Char('x')] "delete" "voicemail: delete" [Message] Do(Verb::Delete);
     "t" [Char('t')] "transfer" "conversation: transfer to a queue or agent" [TargetKind::Conversation] Do(Verb::PassOn);
     "x" [Char('x')] "close" "conversation: close" [TargetKind::Conversation] Do(Verb::Settle);
+    "p" [Char('p')] "pending" "conversation: mark as pending" [TargetKind::Conversation] Do(Verb::Park);
+    "r" [Char('r')] "resume" "conversation: reopen, or end its snooze" [TargetKind::Conversation] Do(Verb::Resume);
+    "d" [Char('d')] "spam" "conversation: close as spam" [TargetKind::Conversation] Do(Verb::Dismiss);
     "r" [Char('r')] "retry" "message: resend, or queue for an agent" [TargetKind::MessageProblem] Do(Verb::Retry);
     "d" [Char('d')] "dismiss" "message: dismiss the problem" [TargetKind::MessageProblem] Do(Verb::Dismiss);
     "f" [Char('f')] "forward" "phone: forward all calls" [Phone] Do(Verb::Forward);

@@ -588,11 +588,14 @@ shapes! {
         "TRANSFERS" "transfers", "HANDLED" "handled", "AHT" "aht_ms", "CSAT" "satisfied_permille"],
         csv ["name" "channel" "from_at" "to_at" "offers" "answered" "missed" "transfers" "handled" "aht_ms" "satisfied_permille"];
     /// A conversation.
-    CONVERSATION: ["ID" "id", "CHANNEL" "channel", "STATE" "state", "QUEUE" "queue", "AGENT" "agent", "ADDRESS" "address",
+    CONVERSATION: ["ID" "id", "CHANNEL" "channel", "STATE" "state", "QUEUE" "queue", "AGENT" "agent", "OWNER" "owner", "ADDRESS" "address",
         "NAME" "name", "WAITED" "wait_ms", "MESSAGES" "messages", "SUBJECT" "subject"],
         csv ["id" "channel" "account" "direction" "state" "waits_for" "queue" "agent" "client" "address" "name" "subject"
             "customer" "case" "started_at" "closed_at" "close_reason" "wait_ms" "first_response_ms" "handle_ms" "messages"
-            "outcome" "score"];
+            "outcome" "score" "owner" "snoozed_until" "merged_into" "priority"];
+    /// The result of one command of a bulk request.
+    CONVERSATION_RESULT: ["ID" "id", "CODE" "code", "ERROR" "error"],
+        csv ["id" "state" "code" "error"];
     /// A message of a conversation.
     CONVERSATION_MESSAGE: ["INTERACTION" "interaction", "MESSAGE" "seq", "STATUS" "status"],
         csv ["interaction" "seq" "at" "sender" "author" "status" "error" "text"];

@@ -78,7 +78,7 @@ pub struct DeskInteraction {
     pub outcomes: Vec<String>,
     /// True if closing needs an outcome.
     pub outcome_required: bool,
-    /// Transfer targets. `to` is a queue name or agent id; `presence` is `ready`, `talking`, `paused` or `full`.
+    /// Transfer targets. `to` is a queue name or agent id; `presence` is `ready`, `talking`, `paused`, `full` or `signed_out`.
     pub targets: Vec<DeskDestination>,
     /// Display names by agent id.
     pub agent_names: BTreeMap<String, String>,

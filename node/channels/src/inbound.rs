@@ -56,7 +56,7 @@ pub(crate) fn check(
         .read()
         .conversations
         .values()
-        .filter(|row| row.account == inbound.account)
+        .filter(|row| row.account == inbound.account && !row.is_parked())
         .count();
     if open >= OPEN_CONVERSATIONS {
         let what = format!(

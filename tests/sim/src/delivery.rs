@@ -37,6 +37,8 @@ pub struct Ledger {
     items: BTreeMap<String, Item>,
     /// The last message of each conversation when an agent closed it.
     handled: BTreeMap<InteractionId, u32>,
+    /// The number of messages in each conversation.
+    lengths: BTreeMap<InteractionId, u32>,
 }
 
 impl World {
@@ -46,6 +48,20 @@ impl World {
             (Command::Conversation { change, .. }, Reply::Conversation(reply)) => {
                 if reply.duplicate && matches!(**change, Change::Receive(_)) {
                     self.count("redeliveries");
+                }
+                let length = self
+                    .ledger
+                    .lengths
+                    .entry(reply.message.conversation)
+                    .or_default();
+                *length = reply.message.seq.max(*length);
+                if let Change::Act {
+                    action: ConversationAction::Merge(into),
+                    ..
+                } = **change
+                    && !reply.duplicate
+                {
+                    self.track_merge(reply.message, into);
                 }
                 self.track_message(change, reply.message)
             }
@@ -62,6 +78,33 @@ impl World {
                 format!("`{text}` is stored twice: {before:?}, {item:?}"),
             );
         }
+    }
+
+    /// Expects the messages up to `last` at the end of another conversation.
+    fn track_merge(&mut self, last: MessageId, into: InteractionId) {
+        let ledger = &mut self.ledger;
+        let offset = ledger.lengths.get(&into).copied().unwrap_or(0);
+        ledger.lengths.insert(into, offset + last.seq);
+        if ledger.handled.get(&last.conversation) >= Some(&last.seq)
+            && ledger.handled.get(&into) >= Some(&offset)
+        {
+            ledger.handled.insert(into, offset + last.seq);
+        }
+        for item in ledger.items.values_mut() {
+            if let Item::Inbound(id) | Item::Outbound(id) = item
+                && id.conversation == last.conversation
+            {
+                let copies = self.providers.delivered.remove(id);
+                *id = MessageId {
+                    conversation: into,
+                    seq: offset + id.seq,
+                };
+                self.providers
+                    .delivered
+                    .extend(copies.map(|copies| (*id, copies)));
+            }
+        }
+        self.count("conversation merges");
     }
 
     fn track_message<'c>(

@@ -241,8 +241,9 @@ variants! {
     crate::cluster::host::DiskStatus as Disk { 1: Fine Low Full; }
     crate::conversation::CloseReason as CloseReason {
         2: Resolved Abandoned Idle Automatic SetAside;
-        3: Imported;
+        3: Imported Spam Merged;
     }
+    crate::conversation::ReopenCause as ReopenCause { 3: Reply Bounce Snooze Timeout Assigned; }
     crate::conversation::ConversationAction as ConversationAction {
         2: Accept Decline Send Draft ToQueue ToAgent Link Close Leave Rate Retry Dismiss Delete;
         3: Pending Snooze Resume Assign Merge Spam;

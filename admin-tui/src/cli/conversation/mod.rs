@@ -1,5 +1,7 @@
 //! `strowger interaction …`: conversations on digital channels.
 
+mod bulk;
+
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
@@ -7,6 +9,7 @@ use strowger_api::{
     ConversationCommand, ConversationMessage, NewConversation, NewConversationMessage, ops,
 };
 
+use self::bulk::{ProblemSelection, Selection};
 use super::listing::{self, GenericListArgs};
 use super::{Session, command_id, confirm, recording};
 use crate::error::{Exit, Failure};
@@ -15,6 +18,10 @@ use crate::text;
 
 /// The digital channels.
 pub const CHANNELS: [&str; 5] = ["chat", "email", "sms", "connector", "fax"];
+const STATES: [&str; 12] = [
+    "open", "deferred", "waiting", "assigned", "offered", "active", "pending", "snoozed",
+    "unparked", "closed", "spam", "all",
+];
 /// Conversations per request.
 const PAGE: usize = 200;
 
@@ -62,10 +69,43 @@ pub enum InteractionVerb {
         #[arg(long)]
         case: Option<String>,
     },
-    /// Close a conversation
-    Close {
+    /// Assign conversations to an agent, even one who is busy or signed out
+    Assign {
+        /// The conversations.
+        #[command(flatten)]
+        selection: Box<Selection>,
+        /// The new owner's agent ID
+        #[arg(long)]
+        agent: String,
+    },
+    /// Mark conversations as pending until the other side writes
+    Pending(Box<Selection>),
+    /// Snooze conversations
+    Snooze {
+        /// The conversations.
+        #[command(flatten)]
+        selection: Box<Selection>,
+        /// A time such as "2027-03-01 09:00", or a duration such as 4h or 2d
+        #[arg(long)]
+        until: String,
+    },
+    /// Reopen pending, snoozed, closed or spam conversations
+    Resume(Box<Selection>),
+    /// Merge a conversation into another one; this cannot be undone
+    Merge {
         /// Interaction ID
         id: String,
+        /// The conversation that remains
+        #[arg(long, value_name = "ID")]
+        into: String,
+    },
+    /// Close conversations as spam
+    Spam(Box<Selection>),
+    /// Close conversations
+    Close {
+        /// The conversations.
+        #[command(flatten)]
+        selection: Box<Selection>,
         /// Outcome (disposition code)
         #[arg(long)]
         outcome: Option<String>,
@@ -84,20 +124,10 @@ pub enum InteractionVerb {
     },
     /// List up to 1,000 messages that were set aside, failed, or have an unknown delivery status
     Problems(GenericListArgs),
-    /// Resend a failed or unknown message, or queue a set-aside one for an agent
-    Retry {
-        /// Interaction ID
-        id: String,
-        /// Message number
-        message: u32,
-    },
-    /// Remove a message from the problem list
-    Dismiss {
-        /// Interaction ID
-        id: String,
-        /// Message number
-        message: u32,
-    },
+    /// Resend failed or unknown messages, or queue set-aside ones for an agent
+    Retry(ProblemSelection),
+    /// Remove messages from the problem list
+    Dismiss(ProblemSelection),
     /// Permanently delete a conversation with its messages and attachments
     Delete {
         /// Interaction ID
@@ -112,7 +142,7 @@ pub enum InteractionVerb {
 #[derive(Debug, clap::Args)]
 pub struct Filter {
     /// Filter by state
-    #[arg(long, default_value = "open", value_parser = ["open", "deferred", "waiting", "offered", "active", "closed", "all"])]
+    #[arg(long, default_value = "open", value_parser = STATES)]
     state: String,
     /// Filter by channel
     #[arg(long, value_parser = CHANNELS)]
@@ -126,6 +156,9 @@ pub struct Filter {
     /// Filter by agent ID
     #[arg(long)]
     agent: Option<String>,
+    /// Filter by the owner's agent ID
+    #[arg(long)]
+    owner: Option<String>,
     /// Filter by customer ID
     #[arg(long)]
     customer: Option<String>,
@@ -172,16 +205,17 @@ pub struct Outbound {
 
 /// Runs a subcommand.
 pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
-    let (id, command) = match verb {
+    use ConversationCommand as Command;
+    match verb {
         InteractionVerb::List(filter) => {
             let order = listing::ListDisplayArgs {
                 sort: None,
                 watch: filter.watch,
             };
-            return listing::print_or_watch(&order, || list(session, &filter));
+            listing::print_or_watch(&order, || list(session, &filter))
         }
-        InteractionVerb::Show { id } => return show(session, &id),
-        InteractionVerb::Send(outbound) => return send(session, *outbound),
+        InteractionVerb::Show { id } => show(session, &id),
+        InteractionVerb::Send(outbound) => send(session, *outbound),
         InteractionVerb::Reply { id, text, note } => {
             let message = NewConversationMessage {
                 id: Some(command_id()),
@@ -189,55 +223,76 @@ pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
                 note,
                 ..Default::default()
             };
-            return stored(
+            stored(
                 session,
                 session
                     .client
                     .send(ops::interaction_reply(&id).json(), &message)?,
-            );
+            )
         }
         InteractionVerb::Download {
             id,
             attachment,
             file,
-        } => {
-            return recording::download_audio(
-                session,
-                ops::interaction_attachment(&id, &attachment).target(),
-                &file,
-            );
-        }
-        InteractionVerb::Problems(options) => {
-            return listing::list_generic(
-                session,
-                (
-                    ops::interaction_problems().param("limit", 1000),
-                    &shape::MESSAGE_PROBLEM,
-                ),
-                &options,
-            );
-        }
-        InteractionVerb::Delete { id, yes } => return delete(session, &id, yes),
+        } => recording::download_audio(
+            session,
+            ops::interaction_attachment(&id, &attachment).target(),
+            &file,
+        ),
+        InteractionVerb::Problems(options) => listing::list_generic(
+            session,
+            (
+                ops::interaction_problems().param("limit", 1000),
+                &shape::MESSAGE_PROBLEM,
+            ),
+            &options,
+        ),
+        InteractionVerb::Delete { id, yes } => delete(session, &id, yes),
         InteractionVerb::Transfer { id, queue, agent } => {
-            (id, ConversationCommand::Transfer { queue, agent })
+            send_command(session, &id, &Command::Transfer { queue, agent })
         }
         InteractionVerb::Link { id, customer, case } => {
-            (id, ConversationCommand::Link { customer, case })
+            send_command(session, &id, &Command::Link { customer, case })
         }
-        InteractionVerb::Close { id, outcome, note } => {
-            (id, ConversationCommand::Close { outcome, note })
+        InteractionVerb::Merge { id, into } => send_command(session, &id, &Command::Merge { into }),
+        InteractionVerb::Assign { selection, agent } => {
+            selection.apply(session, &Command::Assign { agent })
         }
-        InteractionVerb::Retry { id, message } => (id, ConversationCommand::Retry { seq: message }),
-        InteractionVerb::Dismiss { id, message } => {
-            (id, ConversationCommand::Dismiss { seq: message })
+        InteractionVerb::Pending(selection) => selection.apply(session, &Command::Pending),
+        InteractionVerb::Snooze { selection, until } => selection.apply(session, &snooze(until)),
+        InteractionVerb::Resume(selection) => selection.apply(session, &Command::Resume),
+        InteractionVerb::Spam(selection) => selection.apply(session, &Command::Spam),
+        InteractionVerb::Close {
+            selection,
+            outcome,
+            note,
+        } => selection.apply(session, &Command::Close { outcome, note }),
+        InteractionVerb::Retry(messages) => messages.apply(session, |seq| Command::Retry { seq }),
+        InteractionVerb::Dismiss(messages) => {
+            messages.apply(session, |seq| Command::Dismiss { seq })
         }
-    };
-    changed(
-        session,
-        &session
-            .client
-            .send(ops::interaction_command(&id).json(), &command)?,
-    )
+    }
+}
+
+/// The node parses a time, in the site's time zone.
+fn snooze(until: String) -> ConversationCommand {
+    let end = text::duration_s(&until).ok().and_then(|seconds| {
+        jiff::Timestamp::now()
+            .checked_add(std::time::Duration::from_secs(seconds))
+            .ok()
+    });
+    ConversationCommand::Snooze {
+        until: end.map_or(until, |end| end.to_string()),
+    }
+}
+
+fn send_command(
+    session: &Session,
+    id: &str,
+    command: &ConversationCommand,
+) -> Result<Exit, Failure> {
+    let request = ops::interaction_command(id).json();
+    changed(session, &session.client.send(request, command)?)
 }
 
 fn changed(session: &Session, conversation: &Value) -> Result<Exit, Failure> {
@@ -268,6 +323,7 @@ fn list(session: &Session, filter: &Filter) -> Result<String, Failure> {
             ("account", filter.account.clone()),
             ("queue", filter.queue.clone()),
             ("agent", filter.agent.clone()),
+            ("owner", filter.owner.clone()),
             ("customer", filter.customer.clone()),
             ("case", filter.case.clone()),
             ("address", filter.address.clone()),

@@ -1,4 +1,4 @@
-//! Transferring and closing conversations, and resolving problem messages.
+//! Transferring, parking and closing conversations, and resolving problem messages.
 
 use serde_json::json;
 use strowger_api::{ConversationCommand, ops};
@@ -34,6 +34,18 @@ impl App {
                 english("dismiss the problem ({who})"),
                 ConversationCommand::Dismiss { seq },
             ),
+            (Verb::Dismiss, _) => (
+                english("close the conversation with {who} as spam"),
+                ConversationCommand::Spam,
+            ),
+            (Verb::Park, _) => (
+                english("mark the conversation with {who} as pending"),
+                ConversationCommand::Pending,
+            ),
+            (Verb::Resume, _) => (
+                english("resume the conversation with {who}"),
+                ConversationCommand::Resume,
+            ),
             (Verb::Settle, _) => (
                 english("close the conversation with {who}"),
                 ConversationCommand::Close {
@@ -42,8 +54,13 @@ impl App {
                 },
             ),
             (Verb::PassOn, _) => {
+                let is_chat = self
+                    .model
+                    .conversations
+                    .iter()
+                    .any(|one| one.id == id && one.channel == "chat");
                 let mut items = self.agents(
-                    |agent| agent.state != "signed_out",
+                    |agent| !is_chat || agent.state != "signed_out",
                     |agent| agent.id.clone(),
                 );
                 for agent in &mut items {

@@ -13,6 +13,9 @@ fn a_supervisor_sees_why_a_chat_waits_and_resolves_problems() {
     for (keys, id, command) in [
         ("ry", "int_1", json!({ "type": "retry", "seq": 3 })),
         ("dy", "int_1", json!({ "type": "dismiss", "seq": 3 })),
+        ("↓py", "int_2", json!({ "type": "pending" })),
+        ("↓ry", "int_2", json!({ "type": "resume" })),
+        ("↓dy", "int_2", json!({ "type": "spam" })),
         (
             "↓tagent001\n",
             "int_2",

@@ -132,6 +132,7 @@ fn by_urgency<'a>(look: &ViewContext<'a>) -> Vec<&'a Conversation> {
     let mut open: Vec<_> = look.model.conversations.iter().collect();
     open.sort_by_cached_key(|one| {
         (
+            matches!(one.state.as_str(), "pending" | "snoozed"),
             one.state == "deferred",
             one.state == "active",
             Reverse(unanswered_ms(look, one)),
@@ -189,17 +190,30 @@ pub fn name(model: &Model, id: &str) -> Option<String> {
 
 /// Who has a conversation, or why it waits.
 fn state(look: &ViewContext<'_>, conversation: &Conversation) -> Cell {
-    let agent = conversation.agent.as_ref();
+    let agent = conversation.agent.as_ref().or(conversation.owner.as_ref());
     let agent = agent
         .map(|id| short_label(look.model, id, name_of(look.model, agent)))
+        .unwrap_or_else(|| "-".to_owned());
+    let until = conversation
+        .snoozed_until
+        .as_deref()
+        .map(|at| look.model.local_time(at))
         .unwrap_or_default();
-    let values = [("agent", agent.as_str())];
+    let values = [("agent", agent.as_str()), ("time", until.as_str())];
     let reason = match (
         conversation.state.as_str(),
         conversation.waits_for.as_deref(),
     ) {
         ("active", _) => return text_cell(&look.format("handled by {agent}", &values)),
         ("offered", _) => return text_cell(&look.format("offered to {agent}", &values)),
+        ("assigned", _) => return text_cell(&look.format("assigned to {agent}", &values)),
+        ("pending", _) => {
+            return text_cell(&look.format("pending ({agent})", &values)).tone(Tone::Dim);
+        }
+        ("snoozed", _) => {
+            return text_cell(&look.format("snoozed until {time} ({agent})", &values))
+                .tone(Tone::Dim);
+        }
         ("closed", _) => return text_cell(&look.scoped_state_label("case", "closed")),
         (_, Some("closed_hours")) => look.translate("outside business hours"),
         (_, Some("no_queue")) => look.translate("its queue was removed"),
@@ -258,6 +272,10 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
             .iter()
             .map(|outcome| look.field("outcome", text_cell(outcome))),
     );
+    lines.extend(one.merged_into.iter().map(|id| {
+        look.field("merged into", text_cell(id))
+            .of(TargetKind::Conversation, id)
+    }));
     lines.push(heading(look.translate("Latest messages")));
     lines.extend(
         transcript

@@ -39,11 +39,11 @@ contact_table! {
         /// The current or last agent.
         agent: Text = row.agent,
         /// The agent who is responsible for it.
-        owner: Text = row.owner_id().cloned(),
+        owner: Text = row.owner_id(),
         /// The end of its snooze.
         snoozed_until: Time = row.snoozed_until(),
         /// The conversation that it was merged into. Exclude such rows to count each conversation once.
-        merged_into: Text = row.merged_into.map(|id| id.to_string()),
+        merged_into: Text = row.merged_into,
         /// The priority that a rule gave it.
         priority: Integer = row.priority,
         /// The customer.

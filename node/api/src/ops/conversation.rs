@@ -39,19 +39,22 @@ operations! {
     /// Saves the `text` and `attachments` of a draft. The agent's next message deletes it.
     interaction_save_draft(id): PUT "/v1/interactions/{id}/draft" body(NewConversationMessage) -> ConversationDraft,
         "interaction draft" [No, No, Own], Message, errors [404, 409, 413];
-    /// Accepts, declines, transfers, links or closes a conversation, or retries or dismisses one of its messages.
+    /// Accepts, declines, transfers, assigns, parks, merges, links or closes a conversation, or retries or dismisses one of its messages.
     interaction_command(id): POST "/v1/interactions/{id}/commands" body(ConversationCommand) -> Conversation,
         "interaction command" [Queues, No, Own], Message + Essential, errors [400, 404, 409];
     /// Shows or hides the typing indicator in the visitor's chat widget. Other channels ignore it.
     interaction_typing(id): PUT "/v1/interactions/{id}/typing" body(ChatTyping) -> ChatTyping,
         "interaction typing" [Queues, No, Own], Message + Essential, errors [404];
+    /// Applies commands to several conversations, with a result for each.
+    interaction_bulk(): POST "/v1/interaction-commands" body(ConversationBulk) -> [ConversationBulkResult],
+        "interaction command" [Queues, No, Own], Message + Essential, errors [400];
     /// Deletes a conversation with its messages, attachments and timeline entry. Unsent messages are cancelled.
     interaction_delete(id): DELETE "/v1/interactions/{id}" -> Conversation,
         "interaction delete" [No, No, No], Standard, errors [404];
     /// Lists set-aside, failed and unknown messages that nobody has retried or dismissed, newest first.
     interaction_problems(): GET "/v1/message-problems" query(ProblemQuery) -> [MessageProblem],
         "interaction problems" [Queues, Queues, Own], Standard;
-    /// Returns an agent's offered and active conversations.
+    /// Returns an agent's offered, active and owned conversations.
     interaction_inbox(id): GET "/v1/agents/{id}/inbox" query(InboxQuery) -> AgentInbox,
         "interaction inbox" [Queues, No, Own], Standard, errors [404];
 }
@@ -69,7 +72,8 @@ pub struct AttachmentQuery {
 /// Filters of conversations.
 #[derive(Debug, Deserialize, IntoParams)]
 pub struct ConversationQuery {
-    /// `open` (the default), `closed`, `all`, `deferred`, `waiting`, `offered` or `active`.
+    /// `open` (the default), `closed`, `all`, `deferred`, `waiting`, `assigned`, `offered`, `active`, `pending`,
+    /// `snoozed`, `unparked` (open, but neither pending nor snoozed) or `spam`.
     pub state: Option<String>,
     /// `chat`, `email`, `sms`, `connector` or `fax`.
     pub channel: Option<String>,
@@ -79,6 +83,8 @@ pub struct ConversationQuery {
     pub queue: Option<String>,
     /// An agent who is offered it or has handled it.
     pub agent: Option<String>,
+    /// The agent who owns it.
+    pub owner: Option<String>,
     /// A customer id.
     pub customer: Option<String>,
     /// A case id.
@@ -100,9 +106,11 @@ pub struct InboxQuery {
     pub after: Option<String>,
 }
 
-/// The size of a list.
+/// A page of problem messages.
 #[derive(Debug, Deserialize, IntoParams)]
 pub struct ProblemQuery {
+    /// The last entry of the previous page, such as `int_00000000019A2.3`.
+    pub after: Option<String>,
     /// The maximum number of entries.
     pub limit: Option<usize>,
 }

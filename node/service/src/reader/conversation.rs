@@ -27,6 +27,9 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// Rows read at once.
 const PAGE: usize = 256;
 
+/// Owned conversations in an inbox, which is resent whole after every change.
+const OWNED_MAX: usize = 500;
+
 impl Reader {
     /// Renders a conversation, with names, subject and e-mail addresses masked.
     pub fn conversation(&self, row: &ConversationRow) -> api::Conversation {
@@ -103,10 +106,10 @@ impl Reader {
     }
 
     /// The messages whose delivery failed or is unknown. Blocks.
-    pub fn undelivered_messages(&self) -> impl Iterator<Item = Message> {
+    pub fn undelivered_messages(&self, after: Option<MessageId>) -> impl Iterator<Item = Message> {
         let page = |after| read::problems(self.rows(), after, PAGE);
         let pages =
-            std::iter::successors(Some(page(None)), move |ids| Some(page(Some(*ids.last()?))));
+            std::iter::successors(Some(page(after)), move |ids| Some(page(Some(*ids.last()?))));
         pages.flatten().filter_map(|id| self.row(id))
     }
 
@@ -219,13 +222,18 @@ impl Reader {
         let (tenant, site) = (self.tenant(), self.site()?);
         let (agent, mut rows, index) = {
             let state = self.state();
-            let agent = state.agents.get(&(tenant, id.clone()));
+            let key = (tenant, id.clone());
+            let agent = state.agents.get(&key);
             let agent = agent
                 .filter(|row| MemoryRow::is_visible(*row, self, &state))
                 .cloned();
             let ids = agent.iter().flat_map(|agent| agent.inbox.slots.keys());
+            let mut owned = state.owned_conversations(&key);
+            owned.retain(|row| row.assignee() != Some(id));
+            owned.sort_by_key(|row| (row.is_parked(), Reverse(row.id)));
             let rows: Vec<ConversationRow> = ids
                 .filter_map(|id| state.conversations.get(id))
+                .chain(owned.into_iter().take(OWNED_MAX))
                 .cloned()
                 .collect();
             (agent, rows, state.meta.index)
@@ -249,6 +257,8 @@ impl Reader {
             revisions,
             agent.inbox.away,
         )));
+        let (rows, owned): (Vec<_>, Vec<_>) =
+            rows.into_iter().partition(|row| row.assignee() == Some(id));
         Ok(api::AgentInbox {
             version: format!("v_{:.16}", version.to_hex().as_str()),
             away: agent.inbox.away,
@@ -256,6 +266,7 @@ impl Reader {
                 .map(|medium| (medium.as_str().to_owned(), spec.capacity_for(medium) as u64))
                 .into(),
             accounts: accounts.map(|(id, _)| id.to_string()).collect(),
+            owned: owned.iter().map(|row| self.conversation(row)).collect(),
             interactions: rows.iter().map(|row| self.conversation(row)).collect(),
         })
     }

@@ -28,6 +28,7 @@ pub(super) fn choose(world: &mut World, node: u64, state: &State) -> Option<Comm
     let change = match world.chance.within(0, 99) {
         0..4 if !world.calm => retry_problem(world, node),
         4..10 if !world.calm => Some(notify_customer(world)),
+        10..40 if state.conversations.values().any(is_dormant) => wake_dormant(world, state),
         _ => {
             let open = state.conversations.values();
             let held: Vec<_> = open.filter(|row| row.assignee().is_some()).collect();
@@ -54,6 +55,7 @@ fn handle(world: &mut World, node: u64, state: &State, row: &ConversationRow) ->
         // Inline uploads go on at level 3, like one that was under way when it was raised.
         25..34 if state.has_level(3) => return upload_file(world, node, row, &text),
         25..35 => return Some(upload_inline(row, text)),
+        35..55 if state.has_level(3) && !row.is_live_chat() => hand_off(world, state, row)?,
         // Some are closed unanswered: the DNC list may refuse every reply.
         _ if row.awaiting_reply_since().is_some() && world.chance.once_in(900) => Action::Send {
             sender: MessageSender::Agent(agent.to_string()),
@@ -68,6 +70,45 @@ fn handle(world: &mut World, node: u64, state: &State, row: &ConversationRow) ->
     Some(Change::Act {
         id: row.id,
         agent: Some(agent),
+        action,
+    })
+}
+
+/// Parks, assigns or merges a conversation.
+fn hand_off(world: &mut World, state: &State, row: &ConversationRow) -> Option<Action> {
+    let duplicate = state.conversations.values().find(|other| {
+        other.id != row.id && other.account == row.account && other.subject == row.subject
+    });
+    if let Some(other) = duplicate.filter(|_| row.medium() == Medium::Email) {
+        return Some(Action::Merge(other.id));
+    }
+    let agents: Vec<_> = state.agents.values().collect();
+    Some(match world.chance.within(0, 2) {
+        0 => Action::Pending,
+        1 => Action::Snooze(state.meta.now.plus(world.chance.within(1, 5_000))),
+        _ => Action::Assign(world.chance.pick(&agents)?.id.clone()),
+    })
+}
+
+/// True if its timeout may outlast the run. That includes a snooze, after a clock step.
+fn is_dormant(row: &ConversationRow) -> bool {
+    matches!(row.state(), "pending" | "snoozed" | "assigned")
+}
+
+fn wake_dormant(world: &mut World, state: &State) -> Option<Change> {
+    let dormant: Vec<_> = state
+        .conversations
+        .values()
+        .filter(|row| is_dormant(row))
+        .collect();
+    let row = *world.chance.pick(&dormant)?;
+    let action = match row.is_parked() {
+        true => Action::Resume,
+        false => Action::ToQueue(row.queue.clone()),
+    };
+    Some(Change::Act {
+        id: row.id,
+        agent: None,
         action,
     })
 }

@@ -153,6 +153,7 @@ impl State {
             self.writer(rows)
                 .delete(Table::ConversationMessage, &keys::message_key(message.id));
             message.id = renumbered(message.id, target);
+            renumber_parent(&mut message.content, source, target);
             self.writer(rows).put(
                 Table::ConversationMessage,
                 &keys::message_key(message.id),
@@ -210,6 +211,18 @@ fn renumbered(id: MessageId, target: &ConversationRow) -> MessageId {
     MessageId {
         conversation: target.id,
         seq: target.messages + id.seq,
+    }
+}
+
+fn renumber_parent(
+    content: &mut MessageContent,
+    source: &ConversationRow,
+    target: &ConversationRow,
+) {
+    if let Some(parent) = &mut content.envelope.parent
+        && parent.conversation == source.id
+    {
+        *parent = renumbered(*parent, target);
     }
 }
 
@@ -288,6 +301,7 @@ fn joined_draft(
     let Some(mut moved) = read::draft(rows, source.id) else {
         return Ok(None);
     };
+    renumber_parent(&mut moved, source, target);
     let Some(mut draft) = read::draft(rows, target.id) else {
         return Ok(Some(moved));
     };

@@ -4,22 +4,36 @@ use axum::Json;
 use axum::extract::{Path, Query};
 use strowger_api as api;
 use strowger_api::ops::{ConversationQuery, InboxQuery, ProblemQuery};
-use strowger_core::conversation::{ConversationRow, Medium};
+use strowger_core::conversation::{CloseReason, ConversationRow, Medium, MessageId};
 use strowger_core::ids::{CaseId, InteractionId};
 use strowger_service::crm::customers::page_limit;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 use strowger_service::search::{self, Field};
 
-const STATES: [&str; 7] = [
-    "open", "closed", "all", "deferred", "waiting", "offered", "active",
+const STATES: [&str; 12] = [
+    "open", "closed", "all", "deferred", "waiting", "assigned", "offered", "active", "pending",
+    "snoozed", "unparked", "spam",
 ];
+
+fn has_state(row: &ConversationRow, state: &str) -> bool {
+    match state {
+        "open" | "all" => true,
+        "unparked" => !row.is_parked(),
+        "spam" => matches!(row.closed(), Some((_, CloseReason::Spam))),
+        _ => state == row.state(),
+    }
+}
 
 fn matches_filter(query: &ConversationQuery, row: &ConversationRow) -> bool {
     query
         .state
         .as_deref()
-        .is_none_or(|state| ["open", "all", row.state()].contains(&state))
+        .is_none_or(|state| has_state(row, state))
+        && query
+            .owner
+            .as_deref()
+            .is_none_or(|id| row.owner_id().is_some_and(|own| own.as_str() == id))
         && query
             .channel
             .as_deref()
@@ -123,7 +137,7 @@ pub async fn list(
     reader
         .report_list_poll(filter.agent.as_deref().filter(|_| shows_offers))
         .await;
-    let with_closed = matches!(filter.state.as_deref(), Some("closed" | "all"));
+    let with_closed = matches!(filter.state.as_deref(), Some("closed" | "all" | "spam"));
     let reader =
         match filter.customer.is_some() || filter.address.is_some() || filter.related.is_some() {
             true => reader.with_queue_history(),
@@ -181,8 +195,15 @@ pub async fn problems(
     reader: Reader,
     Query(query): Query<ProblemQuery>,
 ) -> Result<Json<Vec<api::MessageProblem>>, ApiError> {
+    let after = query.after.as_deref().map(|id| {
+        MessageId::parse(id).ok_or_else(|| {
+            let next = "pass the last entry of the previous page, as INTERACTION.SEQ";
+            ApiError::bad_request(format!("invalid message ID \"{id}\""), next)
+        })
+    });
+    let after = after.transpose()?;
     let found = reader.blocking(move |reader| {
-        let found = reader.undelivered_messages().filter_map(|message| {
+        let found = reader.undelivered_messages(after).filter_map(|message| {
             let one = reader.conversation(&reader.row(message.id.conversation)?);
             Some(api::MessageProblem {
                 interaction: one.id,

@@ -52,16 +52,20 @@ impl AccessScope {
     }
 }
 
-/// The customers of an agent's active conversations, each with the client they wrote to.
+/// The customers of an agent's active and owned conversations, each with the client they wrote to.
 pub fn customers_in_inbox(state: &State, agent: &AgentId) -> Vec<(CustomerId, Option<ClientName>)> {
     let agents = state
         .sites
         .keys()
         .filter_map(|tenant| state.agents.get(&(tenant.clone(), agent.clone())));
+    let owned = agents
+        .clone()
+        .flat_map(|agent| state.owned_conversations(&(agent.tenant.clone(), agent.id.clone())));
     let rows = agents
         .flat_map(|agent| agent.inbox.slots.keys())
         .filter_map(|id| state.conversations.get(id));
     rows.filter(|row| row.is_active())
+        .chain(owned.filter(|row| !row.is_active()))
         .filter_map(|row| Some((row.customer.clone()?, row.client.clone())))
         .collect()
 }

@@ -20,7 +20,8 @@ use crate::view::acd::agent_name;
 use crate::view::count;
 use crate::view::crm::cases::{listed_case, open_cases};
 
-/// The queues that may serve the conversation's client, and their signed-in agents who handle its channel.
+/// The queues that may serve the conversation's client, and their agents who handle its channel. A live chat needs one who
+/// is signed in.
 pub fn targets(state: &State, site: &Site, row: &ConversationRow) -> Vec<api::DeskDestination> {
     let queues = site.queues.keys().filter(|queue| {
         site.client_of_queue(queue)
@@ -29,7 +30,7 @@ pub fn targets(state: &State, site: &Site, row: &ConversationRow) -> Vec<api::De
     let queues: Vec<_> = queues.collect();
     let agents = state.agents.values().filter(|agent| {
         let spec = site.agents.get(&agent.id);
-        agent.signed_in
+        (agent.signed_in || state.has_level(3) && !row.is_live_chat())
             && row.assignee() != Some(&agent.id)
             && (row.offline || state.has_inbox_for(agent, row.medium()))
             && spec.is_some_and(|spec| spec.capacity_for(row.medium()) > 0)
@@ -41,6 +42,7 @@ pub fn targets(state: &State, site: &Site, row: &ConversationRow) -> Vec<api::De
         to: agent.id.to_string(),
         presence: Some(
             match site.agents.get(&agent.id) {
+                _ if !agent.signed_in => "signed_out",
                 _ if agent.paused.is_some() || agent.inbox.away => "paused",
                 Some(spec) if agent.inbox.load(row.medium()) >= spec.capacity_for(row.medium()) => {
                     "full"
