@@ -37,6 +37,25 @@ pub fn spawn_fetch(client: &Client, ask: FetchRequest, to: &Sender<Msg>) {
     });
 }
 
+/// Parked conversations must not crowd out older ones that need an agent.
+fn conversations(client: &Client, path: &str) -> Result<Vec<api::Conversation>, Failure> {
+    let mut all: Vec<api::Conversation> = client.get(path)?;
+    let has_parked = all
+        .iter()
+        .any(|one| matches!(one.state.as_str(), "pending" | "snoozed"));
+    if let Some(last) = all
+        .get(limits::CONVERSATIONS_SHOWN - 1)
+        .filter(|_| has_parked)
+    {
+        let older = ops::interaction_list()
+            .param("state", "unparked")
+            .param("before", &last.id)
+            .param("limit", limits::CONVERSATIONS_SHOWN);
+        all.extend(client.call(older)?);
+    }
+    Ok(all)
+}
+
 fn transcript(client: &Client, path: &str) -> Result<Transcript, Failure> {
     let conversation: api::Conversation = client.get(path)?;
     let after = conversation.messages.saturating_sub(limits::MESSAGES_SHOWN);
@@ -74,7 +93,7 @@ fn fetch(client: &Client, ask: &FetchRequest) -> Result<TopicResponse, Failure> 
         Topic::Nodes => TopicResponse::Nodes(client.get(path)?),
         Topic::Cluster => TopicResponse::Cluster(client.get(path)?),
         Topic::Trunks => TopicResponse::Trunks(client.get(path)?),
-        Topic::Conversations => TopicResponse::Conversations(client.get(path)?),
+        Topic::Conversations => TopicResponse::Conversations(conversations(client, path)?),
         Topic::MessageProblems => TopicResponse::MessageProblems(client.get(path)?),
         Topic::Reviews => TopicResponse::Reviews(reviews(client)?),
         Topic::Review => TopicResponse::Review(client.get(path)?),

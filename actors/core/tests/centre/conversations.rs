@@ -1,6 +1,7 @@
 //! Conversations: shared fixtures, and random histories with a restart before every step.
 
 mod fax;
+mod lifecycle;
 mod messages;
 mod ownership;
 mod presence;
@@ -17,8 +18,9 @@ use strowger_core::ids::{AccountId, InteractionId};
 use strowger_core::site::{AccountSpec, Site};
 use strowger_core::state::command::{Action, Command, Reply};
 use strowger_core::statistics::tally::{StatsCounters, Subject};
+use strowger_core::time::TimeMs;
 
-use crate::harness::{World, queue_key, site, tenant};
+use crate::harness::{World, site, tenant};
 use crate::rows::Copy;
 
 const CHAT: &str = "chat:web";
@@ -189,6 +191,12 @@ fn random_step(world: &mut World, ids: &mut Vec<InteractionId>, kind: u8, n: usi
                 Act::Delete,
                 Act::ToQueue("sales".into()),
                 Act::ToAgent(agent.into()),
+                Act::Pending,
+                Act::Snooze(TimeMs(world.now + 10_000)),
+                Act::Resume,
+                Act::Assign(agent.into()),
+                Act::Merge(ids[n / 2 % ids.len()]),
+                Act::Spam,
             ];
             let _ = try_act(
                 world,
@@ -204,7 +212,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(8))]
 
     #[test]
-    fn a_restarted_node_routes_like_the_others(steps in prop::collection::vec((0..19_u8, 0..120_usize), 60)) {
+    fn a_restarted_node_routes_like_the_others(steps in prop::collection::vec((0..25_u8, 0..120_usize), 60)) {
         let mut world = staffed(&["amy", "bob"]);
         let mut ids = vec![write(&mut world, CHAT, "first")];
         for (kind, n) in steps {
@@ -217,7 +225,10 @@ proptest! {
             prop_assert_eq!(hash, world.state(|state| state.meta.hash));
         }
         for medium in Medium::ALL {
-            let waiting = world.state(|state| state.conversations_waiting(&queue_key("support"), medium));
+            let waiting = world.state(|state| {
+                let counted = state.conversations.values().filter(|row| row.queue_entry().is_some() && !row.counts.is_revisit);
+                counted.filter(|row| row.medium() == medium && row.queue.as_str() == "support").count()
+            });
             let tally = tally(&world, medium, "support");
             prop_assert_eq!(tally.entered, tally.departures() + waiting as u64);
         }

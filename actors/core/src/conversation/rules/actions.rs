@@ -4,7 +4,7 @@ use crate::conversation::keys::{self, AliasKind};
 use crate::conversation::{
     CloseReason, ConversationAction as Action, ConversationChange as Change, ConversationPhase,
     ConversationReply, ConversationRow, Medium, MessageContent, MessageId, MessageSender,
-    MessageStatus, ReopenCause, read,
+    MessageStatus, read,
 };
 use crate::crm::case::{CaseChange, NewCase, read_case};
 use crate::crm::customer::read_customer;
@@ -116,6 +116,14 @@ impl State {
         }
         check_phase(&row, &action)?;
         self.check_actor(&row, agent.as_ref(), &action)?;
+        if agent.is_some()
+            && matches!(
+                action,
+                Action::Close { .. } | Action::Pending | Action::Snooze(_)
+            )
+        {
+            self.check_bounce_seen(rows, &row)?;
+        }
         let is_saved = !matches!(action, Action::Delete);
         self.apply_conversation_action(rows, &mut row, agent.as_ref(), action)?;
         let key = agent.map(|agent| (tenant, agent)).filter(|key| {
@@ -463,7 +471,6 @@ impl State {
     /// Only a customer whom somebody has answered is asked, and only until they have rated.
     fn survey_question(&self, row: &ConversationRow) -> Option<String> {
         let is_due = (row.is_active() || row.is_parked())
-            && row.reopened != Some(ReopenCause::Bounce)
             && row.first_response_ms.is_some()
             && row.score.is_none()
             && !row.survey_pending;

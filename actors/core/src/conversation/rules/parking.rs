@@ -14,6 +14,9 @@ use crate::state::command::Rejection;
 use crate::state::{State, TenantKey};
 use crate::time::TimeMs;
 
+/// How long an agent may not have noticed a rejection.
+const BOUNCE_NOTICE_MS: u64 = 5_000;
+
 impl State {
     /// The open conversations that an agent owns, oldest first.
     pub fn owned_conversations(&self, agent: &TenantKey<AgentId>) -> Vec<&ConversationRow> {
@@ -199,6 +202,32 @@ impl State {
                 row.reopened = Some(ReopenCause::Bounce);
             }
             self.save_conversation(rows, row);
+        }
+    }
+
+    /// A rejection can arrive between an agent's Send and Close, which would then bury it.
+    pub(crate) fn check_bounce_seen(
+        &self,
+        rows: &dyn Rows,
+        row: &ConversationRow,
+    ) -> Result<(), Rejection> {
+        let (ConversationPhase::Active(accepted), Some(ReopenCause::Bounce)) =
+            (&row.phase, row.reopened)
+        else {
+            return Ok(());
+        };
+        let is_recent = row
+            .unanswered_since
+            .is_some_and(|at| at > *accepted && self.meta.now.since(at) < BOUNCE_NOTICE_MS);
+        let start = MessageId {
+            conversation: row.id,
+            seq: 0,
+        };
+        match read::problems(rows, Some(start), 1).pop() {
+            Some(id) if is_recent && id.conversation == row.id => Err(Rejection::Conflict(
+                format!("message {id} has just failed; retry or dismiss it first"),
+            )),
+            _ => Ok(()),
         }
     }
 

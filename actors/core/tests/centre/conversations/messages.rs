@@ -12,7 +12,7 @@ use super::*;
 use crate::crm::{LEE, crm, profile, put, rows_of, timeline};
 use crate::{cases, erasure, restore_hold};
 
-const TABLES: [Table; 8] = [
+pub(super) const TABLES: [Table; 8] = [
     Table::Conversation,
     Table::ClosedConversation,
     Table::ConversationMessage,
@@ -40,7 +40,7 @@ fn send(world: &mut World, account: &str, to: &str) -> MessageId {
     .message
 }
 
-fn claim(world: &mut World, account: &str) -> Vec<MessageId> {
+pub(super) fn claim(world: &mut World, account: &str) -> Vec<MessageId> {
     commit(
         world,
         Change::Claim {
@@ -57,7 +57,7 @@ fn delivery(world: &World, id: MessageId) -> MessageStatus {
     read::message(&world.copy.rows, id).expect("stored").status
 }
 
-fn with_file(world: &mut World, from: &str) -> InboundMessage {
+pub(super) fn with_file(world: &mut World, from: &str) -> InboundMessage {
     let mut file = Attachment {
         bytes: 20_000,
         ..Attachment::default()

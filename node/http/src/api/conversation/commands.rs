@@ -74,7 +74,7 @@ async fn execute(
             | Action::Merge(_)
             | Action::Spam
     ) {
-        reader.require_level(3, &format!("`{verb}` commands"))?;
+        reader.require_level(3, &format!("`{verb}`"))?;
     }
     set_audit_target(&match &action {
         Action::Merge(into) => format!("{verb} {} into {into}", row.id),
