@@ -3,6 +3,7 @@
 //! `plant.txt` stores marked data of three people through real routes and commands. A table that it does not reach, or
 //! an operation for which `requests.txt` yields no valid request, fails a test by name.
 
+mod bulk;
 mod events;
 mod expiry;
 mod fixture;

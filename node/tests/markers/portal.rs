@@ -11,13 +11,13 @@ use super::fixture::Fixture;
 use super::requests::Request;
 use crate::privacy::arrives;
 
-async fn send(fixture: &Fixture, token: &str, line: &str, body: Value) -> (u16, Value) {
+pub(super) async fn send(fixture: &Fixture, token: &str, line: &str, body: Value) -> (u16, Value) {
     let (method, path) = line.split_once(' ').expect("a method and a path");
     let (status, text) = fixture.send(token, &Request::new(method, path, body)).await;
     (status, serde_json::from_str(&text).unwrap_or_default())
 }
 
-async fn get(fixture: &Fixture, token: &str, path: &str) -> Value {
+pub(super) async fn get(fixture: &Fixture, token: &str, path: &str) -> Value {
     let (status, body) = send(fixture, token, &format!("GET {path}"), Value::Null).await;
     assert_eq!(status, 200, "{path}: {body}");
     body

@@ -291,11 +291,8 @@ fn a_merge_moves_messages_files_drafts_and_threads() {
 #[test]
 fn a_merge_needs_one_person_and_one_client() {
     let (mut world, mut site) = (World::at_work(&[]), with_accounts(site()));
-    site.clients.insert("beta".into(), Default::default());
-    site.queues
-        .get_mut(&"sales".into())
-        .expect("a queue")
-        .client = Some("beta".into());
+    let beta = site.clients.entry("beta".into()).or_default();
+    beta.queues = ["sales".into()].into();
     configure(&mut world, site);
     add_ann(&mut world);
     let [target, private, foreign] = [(ANN, "a"), ("ann@home.example", "b"), (ANN, "c")]
