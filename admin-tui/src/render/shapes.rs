@@ -603,6 +603,10 @@ shapes! {
     MESSAGE_PROBLEM: ["INTERACTION" "interaction", "MESSAGE" "seq", "TIME" "at", "ACCOUNT" "account", "ADDRESS" "address",
         "STATUS" "status", "REASON" "error"],
         csv ["interaction" "seq" "at" "account" "address" "status" "error"];
+    /// The import of a mailbox's existing mail.
+    MAILBOX_IMPORT: ["ACCOUNT" "account", "STATE" "state", "PAUSED BY" "paused_by", "START" "start_at", "BACKLOG" "backlog",
+        "SKIPPED" "skipped", "REMAINING" "remaining", "IMPORTED" "imported", "EXPIRED" "expired", "FAILED" "failed"],
+        csv ["account" "state" "paused_by" "start_at" "backlog" "skipped" "remaining" "imported" "expired" "failed"];
     /// Pause time for one reason.
     PAUSES: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "REASON" "reason", "TIME" "paused_ms"],
         csv ["tenant" "of" "name" "from_at" "to_at" "reason" "paused_ms"];

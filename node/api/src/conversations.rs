@@ -70,7 +70,7 @@ pub struct Conversation {
     pub unanswered_at: Option<String>,
     /// When it was closed.
     pub closed_at: Option<String>,
-    /// `resolved`, `abandoned`, `idle`, `automatic`, `set_aside`, `spam` or `merged`.
+    /// `resolved`, `abandoned`, `idle`, `automatic`, `imported`, `set_aside`, `spam` or `merged`.
     pub close_reason: Option<String>,
     /// Time in queues.
     pub wait_ms: u64,
@@ -182,7 +182,7 @@ pub struct MessageAttachment {
     pub id: String,
     /// The file name.
     pub name: String,
-    /// The media type that the sender claims.
+    /// The media type that the sender claims; sniffed for the images of an e-mail.
     pub media_type: String,
     /// Its size.
     pub bytes: u64,

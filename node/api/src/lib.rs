@@ -90,7 +90,7 @@ pub use self::clock::{ClusterClock, DateConfirmation};
 pub use self::columns::{customer_column, split_values};
 pub use self::conversations::{
     AgentInbox, ChatPresence, ChatTyping, Conversation, ConversationCommand, ConversationDraft,
-    ConversationMessage, MessageAttachment, MessageProblem, NewConversation,
+    ConversationMessage, MailboxImport, MessageAttachment, MessageProblem, NewConversation,
     NewConversationMessage,
 };
 pub use self::counted::CountedEvent;

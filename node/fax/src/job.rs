@@ -6,6 +6,7 @@ pub(crate) const JOB: &str = "job.json";
 pub(crate) const INPUT: &str = "input";
 pub(crate) const TIFF: &str = "fax.tiff";
 pub(crate) const PDF: &str = "fax.pdf";
+pub(crate) const PNG: &str = "page.png";
 /// The environment variable that overrides the path of libspandsp.
 pub(crate) const LIBRARY_VARIABLE: &str = "STROWGER_SPANDSP";
 
@@ -13,6 +14,7 @@ pub(crate) const LIBRARY_VARIABLE: &str = "STROWGER_SPANDSP";
 pub(crate) enum Job {
     Probe,
     Convert,
+    Preview(u32),
     Send(Settings),
     Receive(Settings),
 }

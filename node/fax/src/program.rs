@@ -11,7 +11,7 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::job::{FaxError, INPUT, JOB, Job, LIBRARY_VARIABLE, PDF, Report, Settings, TIFF};
+use crate::job::{FaxError, INPUT, JOB, Job, LIBRARY_VARIABLE, PDF, PNG, Report, Settings, TIFF};
 
 const REPORT_BYTES_MAX: u64 = 4_096;
 
@@ -62,6 +62,16 @@ impl Program {
             tiff: fs::read(child.directory.path().join(TIFF))?,
             pdf: child.pdf()?,
         })
+    }
+
+    /// Renders a page of a stored fax as a PNG. Pages count from 1.
+    ///
+    /// # Errors
+    /// [`FaxError::Document`] if there is no such page, or the PDF is not one of ours.
+    pub fn preview(&self, pdf: &[u8], page: u32) -> Result<Vec<u8>, FaxError> {
+        let mut child = self.start(&Job::Preview(page), pdf, Stdio::null())?;
+        child.report()?;
+        Ok(fs::read(child.directory.path().join(PNG))?)
     }
 
     /// Starts a modem that sends `tiff`, or else receives. Returns it with its [link](crate::link).

@@ -317,6 +317,12 @@ pub mod code {
     pub const CONNECTOR_DOWN: &str = "SW0810";
     /// An IMAP server lists e-mails that it does not deliver.
     pub const MAIL_UNFETCHED: &str = "SW1020";
+    /// An account has reached its limit of open conversations.
+    pub const CONVERSATION_LIMIT: &str = "SW1195";
+    /// The import of a mailbox's existing mail is paused.
+    pub const MAIL_IMPORT_PAUSED: &str = "SW1196";
+    /// A mailbox has unread mail from before the default start date.
+    pub const MAIL_SKIPPED: &str = "SW1197";
     /// An AMI or CSTA port cannot be bound.
     pub const CTI_LISTEN: &str = "SW0940";
     /// The archive of recordings is failing.

@@ -109,6 +109,9 @@ pub(super) const EMAIL: &[AccountKey] = &[
     ).since(2)
     .requires("imap")
     .display_with(|spec| words::optional(spec.email.folder.as_ref())),
+    super::email_intake::START_DATE,
+    super::email_intake::IMPORT_HISTORY,
+    super::email_intake::RULES,
     AccountKey::text(
         "auto_reply",
         "\"Thank you. We will reply within one day.\"",

@@ -27,6 +27,7 @@ mod dialer;
 pub mod diff;
 pub mod edit;
 mod email;
+mod email_intake;
 pub mod emergency;
 mod fax;
 pub mod files;

@@ -470,6 +470,7 @@ pub(super) fn read_site(
         reading.check_group_cycles(),
         reading.check_caller_ids(),
         reading.check_email_logins(),
+        reading.check_email_rules(),
         reading.check_case_owners(),
         reading.check_case_campaigns(),
     ];

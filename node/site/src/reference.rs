@@ -436,6 +436,12 @@ fn connectors(into: &mut Reference) {
         &[super::account::ACCOUNT, super::email::EMAIL],
         &AccountSpec::new(Medium::Email),
     );
+    into.push_str("\nEach entry in `rules`:\n");
+    table(
+        into,
+        &[super::email_intake::RULE],
+        &strowger_core::site::EmailRule::default(),
+    );
     let (common, sms) = (super::account::ACCOUNT, AccountSpec::new(Medium::Sms));
     let (smpp, gateways) =
         super::sms::SMS.split_at(super::sms::SMS.len() - super::sms::GATEWAY_KEYS);

@@ -51,6 +51,8 @@ pub struct MailImport {
     pub backlog: MailPass,
     /// Stores the rest of that mail as closed conversations; `None` without `import_history`.
     pub history: Option<MailPass>,
+    /// The retention period that `history` applies, ms.
+    pub retention_ms: u64,
     /// Queues new mail that was left on the server at the limit of open conversations.
     pub overflow: MailPass,
     /// Messages stored as history. The state machine counts them, so a failover cannot skew the number.

@@ -113,7 +113,7 @@ pub enum InteractionVerb {
         #[arg(long)]
         note: Option<String>,
     },
-    /// Save an attachment
+    /// Save an attachment or an original e-mail
     Download {
         /// Interaction ID
         id: String,
@@ -124,6 +124,8 @@ pub enum InteractionVerb {
     },
     /// List up to 1,000 messages that were set aside, failed, or have an unknown delivery status
     Problems(GenericListArgs),
+    /// Show the progress of importing each mailbox's existing mail
+    Imports(GenericListArgs),
     /// Resend failed or unknown messages, or queue set-aside ones for an agent
     Retry(ProblemSelection),
     /// Remove messages from the problem list
@@ -239,6 +241,10 @@ pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
             ops::interaction_attachment(&id, &attachment).target(),
             &file,
         ),
+        InteractionVerb::Imports(options) => {
+            let imports = (ops::interaction_imports(), &shape::MAILBOX_IMPORT);
+            return listing::list_generic(session, imports, &options);
+        }
         InteractionVerb::Problems(options) => listing::list_generic(
             session,
             (
@@ -419,6 +425,8 @@ fn transcript_entry(message: &ConversationMessage, zone: &jiff::tz::TimeZone) ->
     ];
     lines.extend(message.error.iter().map(|error| format!("reason: {error}")));
     lines.extend(message.text.lines().map(|line| format!("> {line}")));
+    lines.extend(message.notices.iter().map(|text| format!("notice: {text}")));
+    lines.extend(message.original.iter().map(|id| format!("original {id}")));
     lines.extend(message.attachments.iter().map(|file| {
         format!(
             "attachment {}: {} ({} bytes)",

@@ -1,7 +1,7 @@
 //! Conversations of the digital channels, without their messages and notes.
 
 use strowger_core::acd::survey::{SCORE, Survey};
-use strowger_core::conversation::{ConversationRow, Medium};
+use strowger_core::conversation::{CloseReason, ConversationRow, Medium};
 use strowger_core::ports::RowsRead;
 
 use super::contacts::{Contact, current_customer, outcome_row, survey_row};
@@ -9,7 +9,8 @@ use super::value::seconds;
 use super::{Projector, Row};
 
 contact_table! {
-    /// One row per chat, e-mail thread, SMS thread or fax, open or closed. A reopened one keeps its row.
+    /// One row per chat, e-mail thread, SMS thread or fax, open or closed. A reopened one keeps its row. Imported history and
+    /// spam that no agent handled have none.
     CONVERSATIONS "conversations" from [Conversation, ClosedConversation], Contact, [
         on ["conversation_id"], on ["started_at"], sparse ["customer_id"], sparse ["merged_from"]
     ];
@@ -78,6 +79,13 @@ pub(super) fn project(
     rows: &dyn RowsRead,
     row: &ConversationRow,
 ) -> Vec<Row> {
+    if matches!(
+        row.closed(),
+        Some((_, CloseReason::Imported | CloseReason::Spam))
+    ) && row.agents.is_empty()
+    {
+        return Vec::new();
+    }
     let contact = Contact {
         id: row.id.to_string(),
         serial: row.id.0,

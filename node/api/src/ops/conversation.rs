@@ -21,6 +21,15 @@ operations! {
     interaction_attachment(id, attachment):
         GET "/v1/interactions/{id}/attachments/{attachment}" -> ("application/octet-stream"),
         "interaction attachment" [Queues, Client, Own], Standard, errors [404];
+    /// Returns an attachment that is a PNG, JPEG, GIF, WebP or BMP image, or a page of a fax as a PNG.
+    ///
+    /// The media type is sniffed from the content. Any other attachment has no preview.
+    interaction_preview(id, attachment):
+        GET "/v1/interactions/{id}/attachments/{attachment}/preview" query(AttachmentPreviewQuery) -> ("image/*"),
+        "interaction preview" [Queues, Client, Own], Standard, errors [400, 404, 409];
+    /// Lists the connected mailboxes, with the progress of importing their existing mail.
+    interaction_imports(): GET "/v1/email-imports" -> [MailboxImport],
+        "interaction imports" [No, No, No], Standard;
     /// Sends an e-mail, SMS or messenger message. A reply enters the account's queue.
     interaction_send(): POST "/v1/interactions" body(NewConversation) -> ConversationMessage,
         "interaction send" [Queues, No, Own], Message, errors [400, 404, 409, 413];
@@ -57,6 +66,13 @@ operations! {
     /// Returns an agent's offered, active and owned conversations.
     interaction_inbox(id): GET "/v1/agents/{id}/inbox" query(InboxQuery) -> AgentInbox,
         "interaction inbox" [Queues, No, Own], Standard, errors [404];
+}
+
+/// A page of a preview.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct AttachmentPreviewQuery {
+    /// From 1, the default, to the attachment's `previews`.
+    pub page: Option<u32>,
 }
 
 /// The metadata of an upload.

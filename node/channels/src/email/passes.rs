@@ -86,7 +86,7 @@ impl Passes {
         }
     }
 
-    /// Applies `start_date` and `import_history`, after any commit by another connector.
+    /// Applies `start_date`, `import_history` and the retention period, after any commit by another connector.
     pub async fn follow_settings(&mut self, cursor: &Cursor) -> Result<(), String> {
         let latest = Self::load(&self.session);
         if latest.state.revision > self.state.revision {
@@ -107,7 +107,13 @@ impl Passes {
             state.backlog = all;
             self.work.clear();
         }
-        state.start = start;
+        let retention_ms = retention_ms(&self.session);
+        if retention_ms > state.retention_ms
+            && state.history.take_if(|pass| pass.skipped > 0).is_some()
+        {
+            self.work.clear();
+        }
+        (state.start, state.retention_ms) = (start, retention_ms);
         state.history = self
             .session
             .spec
@@ -303,22 +309,16 @@ impl Passes {
 
     /// The date of the oldest mail that a pass takes.
     fn oldest(&self, kind: Kind) -> TimeMs {
-        let Session {
-            context,
-            tenant,
-            site,
-            spec,
-            ..
-        } = &self.session;
         match kind {
             Kind::Overflow => TimeMs(0),
             Kind::Backlog => self.state.start,
-            Kind::History => {
-                let (now, client) = (context.now(), site.client_of_queue(&spec.queue));
-                let kept_ms =
-                    CLOSED_CONVERSATION.retention_ms(&context.state.read(), Some(tenant), client);
-                TimeMs(now.0.saturating_sub(kept_ms))
-            }
+            Kind::History => TimeMs(
+                self.session
+                    .context
+                    .now()
+                    .0
+                    .saturating_sub(self.state.retention_ms),
+            ),
         }
     }
 
@@ -440,4 +440,9 @@ fn start_date(session: &Session) -> Option<TimeMs> {
     Some(TimeMs(
         u64::try_from(midnight.as_millisecond()).unwrap_or(0),
     ))
+}
+
+fn retention_ms(session: &Session) -> u64 {
+    let client = session.site.client_of_queue(&session.spec.queue);
+    CLOSED_CONVERSATION.retention_ms(&session.context.state.read(), Some(&session.tenant), client)
 }

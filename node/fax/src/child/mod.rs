@@ -4,6 +4,7 @@ mod convert;
 mod library;
 mod page;
 mod pdf;
+mod preview;
 mod reorder;
 mod session;
 mod spandsp;
@@ -15,7 +16,7 @@ use std::io::Write;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use self::library::Library;
-use crate::job::{FaxError, INPUT, JOB, Job, PDF, Report, TIFF};
+use crate::job::{FaxError, INPUT, JOB, Job, PDF, PNG, Report, TIFF};
 use crate::limits;
 
 /// The body of `strowgerd fax-modem`.
@@ -39,12 +40,15 @@ fn run_job() -> Result<(), FaxError> {
                 ..Report::default()
             }))
         }),
+        Job::Preview(page) => {
+            preview::render(&library, page).map(|()| print(&Ok(Report::default())))
+        }
         Job::Send(settings) => session::run(&library, &settings, true, is_orphan),
         Job::Receive(settings) => session::run(&library, &settings, false, is_orphan),
     };
     if is_orphan() {
         // The daemon was killed, so nothing else will delete the document.
-        for file in [JOB, INPUT, TIFF, PDF, convert::RENDERED] {
+        for file in [JOB, INPUT, TIFF, PDF, PNG, convert::RENDERED] {
             let _ = std::fs::remove_file(file);
         }
         std::fs::remove_dir(std::env::current_dir()?)?;
@@ -54,7 +58,7 @@ fn run_job() -> Result<(), FaxError> {
 
 fn restrict(job: &Job) -> std::io::Result<()> {
     let cpu_s = match job {
-        Job::Probe | Job::Convert => limits::CONVERSION_CPU_S,
+        Job::Probe | Job::Convert | Job::Preview(_) => limits::CONVERSION_CPU_S,
         Job::Send(_) | Job::Receive(_) => limits::MODEM_CPU_S,
     };
     for (resource, limit) in [
@@ -76,7 +80,7 @@ fn restrict(job: &Job) -> std::io::Result<()> {
             },
         )?;
     }
-    if matches!(job, Job::Convert) {
+    if matches!(job, Job::Convert | Job::Preview(_)) {
         // Rendering must not delay calls.
         rustix::process::nice(5)?;
     }

@@ -99,10 +99,19 @@ impl Reader {
     ) -> Result<Vec<api::ConversationMessage>, ApiError> {
         let mut page = conversation::messages(&self.context, row.id, after, limit).await?;
         for message in page.iter_mut().filter(|_| !self.mask.shows_numbers()) {
-            message.content.headers.clear();
             DiskRow::mask(message, &self.mask);
         }
-        Ok(page.iter().map(view::conversation::message).collect())
+        let mut views: Vec<_> = page.iter().map(view::conversation::message).collect();
+        for one in &mut views {
+            one.headers.retain(|_, _| self.mask.shows_numbers());
+            one.original.take_if(|_| !self.sees_originals());
+        }
+        Ok(views)
+    }
+
+    /// The source of an e-mail cannot be masked.
+    fn sees_originals(&self) -> bool {
+        self.mask.shows_numbers() && !self.mask.hides_content()
     }
 
     /// The messages whose delivery failed or is unknown. Blocks.
@@ -126,6 +135,11 @@ impl Reader {
 
     /// An attachment's content.
     pub async fn download(&self, row: &AttachmentRow) -> Result<Vec<u8>, ApiError> {
+        if row.file.name == Attachment::ORIGINAL && !self.sees_originals() {
+            return Err(
+                self.forbid("may not download an original e-mail, whose addresses are not masked")
+            );
+        }
         conversation::download(&self.context, row.file.id).await
     }
 

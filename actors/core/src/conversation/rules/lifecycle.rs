@@ -369,7 +369,9 @@ impl State {
             queue: Some(row.queue.clone()).filter(|queue| !queue.as_str().is_empty()),
             agent: row.agent.clone(),
             disposition: match reason {
-                CloseReason::Resolved | CloseReason::Idle => Disposition::Answered,
+                CloseReason::Resolved | CloseReason::Idle | CloseReason::Imported => {
+                    Disposition::Answered
+                }
                 CloseReason::Abandoned => Disposition::Abandoned,
                 CloseReason::Automatic => Disposition::SelfService,
                 CloseReason::SetAside => Disposition::Failed,

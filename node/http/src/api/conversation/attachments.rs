@@ -1,4 +1,4 @@
-//! Uploads and downloads of attachments.
+//! Uploads, downloads and previews of attachments.
 
 use axum::Json;
 use axum::body::{Body, to_bytes};
@@ -6,10 +6,14 @@ use axum::extract::{Path, Query};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use strowger_api as api;
-use strowger_api::ops::AttachmentQuery;
-use strowger_core::conversation::{AttachmentRow, ConversationRow};
+use strowger_api::ops::{AttachmentPreviewQuery, AttachmentQuery};
+use strowger_core::conversation::{AttachmentRow, ConversationRow, Medium};
 use strowger_core::ids::InteractionId;
 use strowger_core::limits::ATTACHMENT_BYTES;
+use strowger_fax::{FaxError, Program};
+use strowger_platform::fault::code;
+use strowger_service::commit::internal_error;
+use strowger_service::conversation::preview::image_type;
 use strowger_service::crm::customers::non_blank;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
@@ -19,6 +23,8 @@ use tokio::sync::Semaphore;
 const BINARY: &str = "application/octet-stream";
 /// Each upload holds its file in memory. Further ones wait.
 static UPLOADS: Semaphore = Semaphore::const_new(4);
+/// Each preview holds its file in memory, and that of a fax runs a process. Further ones wait.
+static PREVIEWS: Semaphore = Semaphore::const_new(4);
 
 pub async fn upload(
     reader: Reader,
@@ -74,11 +80,7 @@ pub async fn download(
     reader: Reader,
     Path((id, attachment)): Path<(String, String)>,
 ) -> Result<Response, ApiError> {
-    let (reader, ConversationRow { id, .. }) = reader.open_conversation(&id).await?;
-    let row = reader.find::<AttachmentRow>(&attachment)?;
-    if row.conversation != Some(id) {
-        return Err(ApiError::not_found(format!("attachment {attachment}")));
-    }
+    let (reader, _, row) = open(reader, &id, &attachment).await?;
     let (bytes, file) = (reader.download(&row).await?, row.file);
     // RFC 8187.
     let escape = |byte: u8| match byte.is_ascii_alphanumeric() || b".-_".contains(&byte) {
@@ -96,4 +98,67 @@ pub async fn download(
         (header::CACHE_CONTROL, "no-store"),
     ];
     Ok((headers, bytes).into_response())
+}
+
+pub async fn preview(
+    reader: Reader,
+    Path((id, attachment)): Path<(String, String)>,
+    Query(query): Query<AttachmentPreviewQuery>,
+) -> Result<Response, ApiError> {
+    let (reader, medium, row) = open(reader, &id, &attachment).await?;
+    let page = query.page.unwrap_or(1);
+    let missing = || {
+        ApiError::new(
+            code::NOT_FOUND,
+            format!("attachment {attachment} has no preview of page {page}"),
+            "download it instead",
+        )
+    };
+    let permit = PREVIEWS.acquire().await;
+    let bytes = reader.download(&row).await?;
+    let (media_type, image) = match image_type(&bytes) {
+        Some(media_type) if page == 1 => (media_type, bytes),
+        None if medium == Medium::Fax && bytes.starts_with(b"%PDF-") => {
+            let task = tokio::task::spawn_blocking(move || {
+                (Program::current().preview(&bytes, page), permit)
+            });
+            match task
+                .await
+                .map_err(|error| ApiError(internal_error(&error)))?
+                .0
+            {
+                Ok(png) => ("image/png", png),
+                Err(FaxError::Document(_)) => return Err(missing()),
+                Err(error) => {
+                    return Err(ApiError::new(
+                        code::FAX_UNAVAILABLE,
+                        error.to_string(),
+                        error.remedy(),
+                    ));
+                }
+            }
+        }
+        _ => return Err(missing()),
+    };
+    let headers = [
+        (header::CONTENT_TYPE, media_type),
+        (header::CONTENT_SECURITY_POLICY, "sandbox"),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::CACHE_CONTROL, "no-store"),
+    ];
+    Ok((headers, image).into_response())
+}
+
+/// An attachment of a conversation, with its channel and the reader that may see it.
+async fn open(
+    reader: Reader,
+    id: &str,
+    attachment: &str,
+) -> Result<(Reader, Medium, AttachmentRow), ApiError> {
+    let (reader, parent) = reader.open_conversation(id).await?;
+    let row = reader.find::<AttachmentRow>(attachment)?;
+    if row.conversation != Some(parent.id) {
+        return Err(ApiError::not_found(format!("attachment {attachment}")));
+    }
+    Ok((reader, parent.medium(), row))
 }

@@ -5,6 +5,7 @@ pub mod chat;
 pub mod commands;
 pub mod connectors;
 pub mod lists;
+pub mod mail_imports;
 pub mod messages;
 pub mod sms;
 pub mod unsubscribe;
@@ -23,6 +24,8 @@ routes! {
     interaction_show => show,
     interaction_transcript => messages::list,
     interaction_attachment => attachments::download,
+    interaction_preview => attachments::preview,
+    interaction_imports => mail_imports::list,
     interaction_send => messages::start,
     interaction_reply => messages::send,
     attachment_upload => attachments::upload,

@@ -1,5 +1,8 @@
 //! Conversations in the API, in `why` and in the alarms.
 
+mod content;
+pub mod mail_import;
+
 use strowger_api as api;
 use strowger_core::conversation::{
     Attachment, ConversationPhase, ConversationRow, Medium, Message,
@@ -9,6 +12,7 @@ use strowger_core::time::TimeMs;
 use strowger_platform::fault::code;
 
 use super::operations::alarms::Finding;
+use crate::conversation::preview::is_raster;
 
 fn text(value: Option<impl ToString>) -> Option<String> {
     value.map(|value| value.to_string())
@@ -86,8 +90,11 @@ pub fn message(row: &Message) -> api::ConversationMessage {
         author: text(row.sender.author()),
         text: row.content.text.clone(),
         html: row.content.html.clone(),
+        new_text: content::new_text(row),
+        notices: row.content.notices.clone(),
+        original: text(row.content.original.as_ref().map(|file| file.id)),
         headers: row.content.headers.clone(),
-        attachments: row.content.attachments.iter().map(attachment).collect(),
+        attachments: content::attachments(&row.content),
         status: row.status.as_str().to_owned(),
         error: row.error.clone(),
         from: filled(&envelope.from),
@@ -114,6 +121,7 @@ pub fn attachment(file: &Attachment) -> api::MessageAttachment {
         name: file.name.clone(),
         media_type: file.media_type.clone(),
         bytes: file.bytes,
+        previews: u32::from(is_raster(&file.media_type)),
     }
 }
 
@@ -156,6 +164,7 @@ pub(super) fn findings(state: &State) -> Vec<Finding> {
     let mut found = Vec::new();
     for row in state.accounts.values() {
         let account = row.id.as_str();
+        found.extend(mail_import::findings(state, row));
         if row.problems > 0 {
             let what = format!(
                 "{account} has messages that were set aside or may not have been delivered: {}",

@@ -1,0 +1,314 @@
+//! The keys of `[[email]]` that decide what is queued, and where: the start date, history and routing rules.
+
+use jiff::civil::Date;
+use strowger_core::limits::{LABEL_BYTES, PRIORITY_MAX};
+use strowger_core::site::EmailRule;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
+
+use super::account::AccountKey;
+use super::keys::{SiteKey, fill, non_default_values};
+use super::read::{Part, SiteReader, invalid_value, value_error};
+use super::words;
+
+type RuleKey = SiteKey<EmailRule>;
+
+/// Patterns in all rules of an account. Every inbound mail is compared with each.
+const PATTERNS_MAX: usize = 2_000;
+
+pub(super) const START_DATE: AccountKey = AccountKey::custom(
+    "start_date",
+    "\"2026-03-01\"",
+    "date from which [existing unread mail](../operators/email-import.md) is queued; by default, 14 days before the first connection",
+    |_, spec, part| {
+        for text in part.dates("start_date")? {
+            let date = text.value.trim().parse::<Date>().ok().filter(|date| (1970..=2999).contains(&date.year()));
+            let date = date.filter(|_| spec.email.start_date.is_none());
+            let date = date.ok_or_else(|| invalid_value(&text, "a valid `start_date`", "use one date as YYYY-MM-DD"))?;
+            spec.email.start_date = Some(date.to_string());
+        }
+        Ok(())
+    },
+)
+.since(3)
+.requires("imap")
+.display_with(|spec| words::optional(spec.email.start_date.as_ref()));
+
+pub(super) const IMPORT_HISTORY: AccountKey = AccountKey::flag(
+    "import_history",
+    "true",
+    "whether existing mail that is not queued is stored as closed conversations",
+    |spec| &mut spec.email.import_history,
+)
+.since(3)
+.requires("imap");
+
+pub(super) const RULES: AccountKey = AccountKey::custom(
+    "rules",
+    "[{subject = [\"urgent\"], priority = 50}]",
+    "[routing and spam rules](../operators/email-rules.md); see below",
+    |reading, spec, part| {
+        spec.email.rules = reading.email_rules(part)?;
+        Ok(())
+    },
+)
+.since(3)
+.requires("imap")
+.display_with(|spec| {
+    words::list(
+        spec.email
+            .rules
+            .iter()
+            .map(|rule| format!("({})", non_default_values(RULE, rule).join(" "))),
+    )
+});
+
+/// An entry of `rules`.
+pub(super) const RULE: &[RuleKey] = &[
+    RuleKey::custom(
+        "to",
+        "[\"billing@example.com\"]",
+        "recipient addresses; `*` matches any text",
+        |_, rule, part| {
+            rule.to = patterns(part, "to", address)?;
+            Ok(())
+        },
+    )
+    .since(3)
+    .display_with(|rule| words::list(&rule.to)),
+    RuleKey::custom(
+        "from",
+        "[\"*@partner.example\"]",
+        "sender addresses; `*` matches any text",
+        |_, rule, part| {
+            rule.from = patterns(part, "from", address)?;
+            Ok(())
+        },
+    )
+    .since(3)
+    .display_with(|rule| words::list(&rule.from)),
+    RuleKey::custom(
+        "subject",
+        "[\"invoice\"]",
+        "substrings of the subject",
+        |_, rule, part| {
+            rule.subject = patterns(part, "subject", |text| Ok(text.value.clone()))?;
+            Ok(())
+        },
+    )
+    .since(3)
+    .display_with(|rule| words::list(&rule.subject)),
+    RuleKey::custom(
+        "header",
+        "[\"Importance: high\"]",
+        "header names, each with an optional substring of its value",
+        |_, rule, part| {
+            rule.headers = patterns(part, "header", header)?;
+            Ok(())
+        },
+    )
+    .since(3)
+    .display_with(|rule| {
+        words::list(
+            rule.headers
+                .iter()
+                .map(|(name, text)| format!("{name}:{text}")),
+        )
+    }),
+    RuleKey::text(
+        "queue",
+        "\"main\"",
+        "queue of the new conversation, of the account's client",
+        |reading, rule, text| {
+            rule.queue = Some(reading.queue_named(&text.value, &text.place)?);
+            Ok(())
+        },
+    )
+    .since(3)
+    .display_with(|rule| words::optional(rule.queue.as_ref())),
+    RuleKey::number(
+        "priority",
+        "50",
+        0..=PRIORITY_MAX.unsigned_abs(),
+        "priority of the new conversation, added to the tier weight",
+        |rule| &mut rule.priority,
+    )
+    .since(3),
+    RuleKey::custom(
+        "spam",
+        "true",
+        "whether the mail is spam, whatever its `X-Spam-Flag`",
+        |_, rule, part| {
+            rule.spam = part.flag("spam")?;
+            Ok(())
+        },
+    )
+    .since(3)
+    .display_with(|rule| words::optional(rule.spam)),
+];
+
+/// Reads one pattern or a list of them, in lower case.
+fn patterns<T>(
+    part: &mut Part<'_, '_>,
+    key: &'static str,
+    parse: fn(&Located<String>) -> Result<T, OperatorError>,
+) -> Result<Vec<T>, OperatorError> {
+    let texts = match part.peek(key) {
+        Some(_) => part.text(key)?.map(|text| vec![text]),
+        None => part.texts(key)?,
+    };
+    let Some(texts) = texts else {
+        return Ok(Vec::new());
+    };
+    // An empty condition would match all mail.
+    if texts.is_empty()
+        || texts
+            .iter()
+            .any(|text| !(1..=LABEL_BYTES).contains(&text.value.trim().len()))
+    {
+        let next = format!("use patterns of 1 to {LABEL_BYTES} bytes, or remove the key");
+        return Err(value_error(
+            format!("`{key}` is empty or too long"),
+            next,
+            part.location_of(key),
+        ));
+    }
+    texts
+        .iter()
+        .map(|text| parse(&text.with_value(text.value.trim().to_lowercase())))
+        .collect()
+}
+
+fn address(text: &Located<String>) -> Result<String, OperatorError> {
+    let pattern = text.value.as_str();
+    let is_separator = |sign: char| sign.is_whitespace() || "<>,;".contains(sign);
+    if !pattern.contains(['@', '*']) || pattern.contains(is_separator) {
+        return Err(invalid_value(
+            text,
+            "an address pattern",
+            "use a list such as [\"anna@example.com\", \"*@example.org\"]",
+        ));
+    }
+    let wildcard = |is_open: bool| if is_open { "*" } else { "" };
+    Ok([
+        wildcard(pattern.starts_with('@')),
+        pattern,
+        wildcard(pattern.ends_with('@')),
+    ]
+    .concat())
+}
+
+fn header(text: &Located<String>) -> Result<(String, String), OperatorError> {
+    let (name, value) = text
+        .value
+        .split_once(':')
+        .unwrap_or((text.value.as_str(), ""));
+    let name = name.trim();
+    if name.is_empty()
+        || !name
+            .bytes()
+            .all(|byte| byte.is_ascii_graphic() && byte != b'=')
+    {
+        return Err(invalid_value(
+            text,
+            "a header pattern",
+            "use \"Name\" or \"Name: text\"",
+        ));
+    }
+    Ok((name.to_owned(), value.trim().to_owned()))
+}
+
+impl SiteReader<'_> {
+    fn email_rules(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<EmailRule>, OperatorError> {
+        let (mut rules, mut total) = (Vec::new(), 0);
+        for mut entry in part.sections("rules")? {
+            let mut rule = EmailRule::default();
+            fill(&[RULE], self, &mut entry, &mut rule)?;
+            let count = rule.to.len() + rule.from.len() + rule.subject.len() + rule.headers.len();
+            total += count;
+            let fault = |what: &str, next: &str| Err(value_error(what, next, entry.location()));
+            if count == 0 {
+                return fault(
+                    "an e-mail rule has no condition",
+                    "add `to`, `from`, `subject` or `header`",
+                );
+            }
+            if rule.queue.is_none() && rule.priority.is_none() && rule.spam.is_none() {
+                return fault(
+                    "an e-mail rule has no effect",
+                    "add `queue`, `priority` or `spam`",
+                );
+            }
+            if total > PATTERNS_MAX {
+                return fault(
+                    &format!("the e-mail rules have more than {PATTERNS_MAX} patterns"),
+                    "use wildcards, or filter on the mail server",
+                );
+            }
+            rules.push(rule);
+        }
+        Ok(rules)
+    }
+
+    /// An account's DNC list, erasures and storage quota are those of one client.
+    pub(super) fn check_email_rules(&self) -> Result<(), OperatorError> {
+        let site = &self.read.site;
+        for (id, spec) in &site.accounts {
+            let mut queues = spec
+                .email
+                .rules
+                .iter()
+                .filter_map(|rule| rule.queue.as_ref());
+            if let Some(queue) = queues
+                .find(|queue| site.client_of_queue(queue) != site.client_of_queue(&spec.queue))
+            {
+                let what = format!(
+                    "a rule of {id} routes to queue {queue}, whose client is not that of queue {}",
+                    spec.queue
+                );
+                return Err(OperatorError::new(
+                    code::SITE_VALUE,
+                    what,
+                    "use a separate account and folder for each client",
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::reference::tests::{example, files};
+
+    #[test]
+    fn email_rules_are_normalised_or_refused() {
+        let (example, files) = (example(), files());
+        let read = |rule: &str| {
+            crate::read(
+                "site.toml",
+                &example.replace("subject = [\"urgent\"], priority = 50", rule),
+                &files,
+            )
+        };
+        let site = read("from = ' @Spam.example', spam = true")
+            .expect("valid")
+            .site;
+        let rule = site
+            .accounts
+            .values()
+            .find_map(|spec| spec.email.rules.first());
+        assert_eq!(rule.expect("a rule").from, ["*@spam.example"]);
+        for (rule, error) in [
+            ("spam = true", "no condition"),
+            ("subject = 'x'", "no effect"),
+            ("subject = 'x', from = [], spam = true", "is empty"),
+            ("from = 'spam.example', spam = true", "address pattern"),
+            ("header = 'X-Spam YES', spam = true", "header pattern"),
+            ("subject = 'x', queue = 'nowhere'", "nowhere"),
+        ] {
+            let refusal = format!("{:?}", read(rule).map(drop));
+            assert!(refusal.contains(error), "{rule}: {refusal}");
+        }
+    }
+}
