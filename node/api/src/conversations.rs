@@ -375,6 +375,12 @@ pub enum ConversationCommand {
     Retry {
         /// The message.
         seq: u32,
+        /// E-mail: a corrected address. If it replaces the customer's, later replies go there too.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        to: Option<String>,
+        /// The wrong address, if several recipients lack the message.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        replaces: Option<String>,
     },
     /// Acknowledges such a message.
     Dismiss {

@@ -1,11 +1,60 @@
 //! A person's conversations, for the data export.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
-use strowger_core::conversation::{Attachment, ConversationRow, Message, MessageId, read};
+use strowger_core::conversation::{
+    Attachment, ConversationRow, Message, MessageId, read, reply_text,
+};
+use strowger_core::crm::participant::Participation;
+use strowger_core::ids::AttachmentId;
 use strowger_core::ports::RowsRead;
 use strowger_service::{NodeContext, view};
 
+/// What the customer may see: of side threads, only our own messages, without their recipients.
 pub(crate) fn messages<'r>(
+    rows: &'r dyn RowsRead,
+    row: &'r ConversationRow,
+) -> impl Iterator<Item = Message> + 'r {
+    all_messages(rows, row)
+        .filter(|message| !is_withheld(message))
+        .map(|mut message| {
+            let envelope = &mut *message.content.envelope;
+            if envelope.is_side {
+                (envelope.to, envelope.cc) = (Vec::new(), Vec::new());
+                (message.undelivered, message.error) = (Vec::new(), None);
+            }
+            message
+        })
+}
+
+/// The files of the messages that [`messages`] leaves out.
+pub(crate) fn withheld_files(rows: &dyn RowsRead, row: &ConversationRow) -> BTreeSet<AttachmentId> {
+    let mut ids = BTreeSet::new();
+    for message in all_messages(rows, row).filter(is_withheld) {
+        ids.extend(message.content.files().map(|file| file.id));
+    }
+    ids
+}
+
+/// A message in somebody else's conversation. Only its author gets the content, and without quotations.
+pub(crate) fn describe_participation(one: &Participation) -> Value {
+    let (at, content) = (one.message.at.rfc3339(), &one.message.content);
+    if !one.is_author {
+        return json!({ "at": at, "channel": "email", "role": "recipient", "address": one.address });
+    }
+    let files: Vec<String> = content.attachments.iter().map(path).collect();
+    json!({
+        "at": at, "channel": "email", "role": "sender", "address": one.address, "name": content.envelope.from_name,
+        "text": reply_text::split(&content.text).without_quotation(), "attachments": files,
+    })
+}
+
+fn is_withheld(message: &Message) -> bool {
+    message.content.envelope.is_side && message.content.envelope.is_third_party
+}
+
+fn all_messages<'r>(
     rows: &'r dyn RowsRead,
     row: &'r ConversationRow,
 ) -> impl Iterator<Item = Message> + 'r {

@@ -22,6 +22,7 @@ use strowger_core::conversation::{AttachmentRow, ConversationRow, read};
 use strowger_core::crm::case::case_key;
 use strowger_core::crm::event_links::OTHER_CUSTOMERS;
 use strowger_core::crm::history::versions;
+use strowger_core::crm::participant::Participation;
 use strowger_core::crm::personal_data::ErasureAction;
 use strowger_core::crm::record::records_of;
 use strowger_core::crm::rules::customers::read_customer;
@@ -240,6 +241,7 @@ struct Dossier<'a> {
     rows: Arc<dyn RowsRead + Send + Sync>,
     found: BTreeSet<RowRef>,
     conversations: Vec<ConversationRow>,
+    participations: Vec<Participation>,
     /// Filled as their audio is written.
     recordings: Vec<Value>,
     zone: TimeZone,
@@ -263,6 +265,18 @@ impl<'a> Dossier<'a> {
             let keys = traces.disclosed_rows(&candidates, table, limits::PERSON_ROWS_MAX);
             found.extend(keys.into_iter().map(|key| (table, key)));
         }
+        for id in conversations
+            .iter()
+            .flat_map(|row| conversations::withheld_files(&*rows, row))
+        {
+            found.remove(&(Table::Attachment, id.0.to_be_bytes().to_vec()));
+        }
+        let mut participations = traces.participations(&candidates, limits::PERSON_ROWS_MAX);
+        participations.retain(|one| {
+            conversations
+                .iter()
+                .all(|row| row.id != one.message.id.conversation)
+        });
         drop(candidates);
         Self {
             context,
@@ -271,6 +285,7 @@ impl<'a> Dossier<'a> {
             rows,
             found,
             conversations,
+            participations,
             recordings: Vec::new(),
             zone: TimeZone::get(&subject.site.timezone).unwrap_or(TimeZone::UTC),
         }
@@ -391,6 +406,12 @@ impl<'a> Dossier<'a> {
             .map(|row| row.file);
         for file in messages
             .flat_map(|message| message.content.attachments)
+            .chain(
+                self.participations
+                    .iter()
+                    .filter(|one| one.is_author)
+                    .flat_map(|one| one.message.content.attachments.clone()),
+            )
             .chain(stored)
         {
             if !written.insert(file.id) {
@@ -437,6 +458,11 @@ impl<'a> Dossier<'a> {
                 .conversations
                 .iter()
                 .map(|row| conversations::describe(self.context, rows, row))
+                .chain(
+                    self.participations
+                        .iter()
+                        .map(conversations::describe_participation),
+                )
                 .try_for_each(give),
             ("reviews", _) => self.reviews().try_for_each(give),
             ("refused", _) => self

@@ -13,6 +13,9 @@ use super::read::{Part, SiteReader, invalid_value, value_error};
 use super::webhook::check_url;
 use super::words;
 
+/// Each message stores its signature.
+const SIGNATURE_BYTES: usize = 4 << 10;
+
 pub(super) const EMAIL: &[AccountKey] = &[
     AccountKey::text(
         "address",
@@ -35,6 +38,26 @@ pub(super) const EMAIL: &[AccountKey] = &[
         },
     ).since(2)
     .display_with(|spec| words::optional(spec.email.display_name.as_ref())),
+    AccountKey::texts(
+        "aliases",
+        "[\"help@example.com\"]",
+        "further addresses of this mailbox, which reply-all leaves out",
+        |_, spec, texts| {
+            spec.email.aliases = texts.into_iter().map(address).collect::<Result<_, _>>()?;
+            Ok(())
+        },
+    ).since(3)
+    .display_with(|spec| words::list(&spec.email.aliases)),
+    AccountKey::text(
+        "signature",
+        "\"{agent}, Example Support\"",
+        "text below agents' messages, up to 4 KiB; `{agent}` is the agent's name",
+        |_, spec, text| {
+            spec.email.signature = Some(signature(text)?);
+            Ok(())
+        },
+    ).since(3)
+    .display_with(|spec| words::optional(spec.email.signature.as_ref().map(|text| text.replace('\n', " / ")).as_ref())),
     AccountKey::text(
         "imap",
         "\"imaps://mail.example\"",
@@ -177,6 +200,21 @@ fn unsubscribe_url(text: &Located<String>) -> Result<String, OperatorError> {
         "an HTTPS base URL",
         "use a URL such as https://pbx.example, without a query",
     ))
+}
+
+fn signature(text: Located<String>) -> Result<String, OperatorError> {
+    let signature = text.value.trim();
+    let (what, next) = if signature.is_empty() || signature.len() > SIGNATURE_BYTES {
+        (
+            "`signature` is empty or exceeds 4 KiB",
+            "use a few lines, or remove the key",
+        )
+    } else if signature.replace("{agent}", "").contains(['{', '}']) {
+        ("`signature` has an unknown placeholder", "use only {agent}")
+    } else {
+        return Ok(signature.to_owned());
+    };
+    Err(value_error(what.to_owned(), next, text.place))
 }
 
 fn auto_reply(text: Located<String>) -> Result<String, OperatorError> {

@@ -19,7 +19,7 @@ use super::words;
 
 /// So many keys at the end of [`SMS`] apply only to HTTP gateways.
 pub(super) const GATEWAY_KEYS: usize = 4;
-const FIELDS: [&str; 6] = ["from", "text", "id", "status", "error", "sent_id"];
+const FIELDS: [&str; 7] = ["from", "to", "text", "id", "status", "error", "sent_id"];
 
 pub(super) const SMS: &[AccountKey] = &[
     AccountKey::enumeration(
@@ -153,7 +153,7 @@ pub(super) const SMS: &[AccountKey] = &[
     AccountKey::custom(
         "fields",
         "{from = \"msisdn\"}",
-        "`http`: the gateway's names for `from`, `text`, `id`, `status`, `error` and `sent_id`",
+        "`http`: the gateway's names for `from`, `to`, `text`, `id`, `status`, `error` and `sent_id`",
         |_, spec, part| {
             for (name, text) in part.named_texts("fields")? {
                 one_of(&name, "a gateway field", &FIELDS, |field| field)?;

@@ -4,6 +4,7 @@ mod bulk;
 mod content;
 mod desktop;
 mod provider;
+mod recipients;
 mod restore;
 mod withheld;
 

@@ -3,7 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::message::check_sizes;
-use super::{Attachment, ConversationParty, MessageContent, MessageId, MessageSender};
+use super::{
+    Attachment, ConversationParty, FailedRecipient, MessageContent, MessageId, MessageSender,
+};
 use crate::ids::{
     AccountId, AgentId, AttachmentId, BlobId, CampaignName, CaseId, CustomerId, InteractionId,
     QueueName,
@@ -178,6 +180,15 @@ pub enum ConversationAction {
     Rate(u8),
     /// Resends a failed or unknown message, or queues a set-aside one for an agent.
     Retry(u32),
+    /// Resends a failed or unknown e-mail to a corrected address.
+    Readdress {
+        /// The message.
+        seq: u32,
+        /// The wrong address, if several recipients lack the message.
+        replaces: Option<String>,
+        /// The corrected address.
+        to: String,
+    },
     /// Acknowledges such a message.
     Dismiss(u32),
     /// Deletes it with its messages and attachments.
@@ -241,6 +252,10 @@ pub enum ConversationChange {
     },
     /// Records the result of an attempt by this account.
     Settle(AccountId, MessageId, SendResult),
+    /// Records that an e-mail was accepted under these ids, except for some recipients.
+    Rejected(AccountId, MessageId, Vec<String>, Vec<FailedRecipient>),
+    /// Records the bounces of an e-mail with several recipients.
+    Bounced(AccountId, MessageId, Vec<FailedRecipient>),
     /// Records a delivery receipt.
     Receipt {
         /// The account.
@@ -333,6 +348,14 @@ impl ConversationChange {
                 changes.len(),
                 limits::CONVERSATION_BATCH,
             )]),
+            Self::Rejected(_, _, _, failed) | Self::Bounced(_, _, failed) => check_keys(
+                failed.len(),
+                failed.iter().flat_map(|one| [&one.address, &one.error]),
+            ),
+            Self::Act {
+                action: ConversationAction::Readdress { to, .. },
+                ..
+            } => check_sizes(&[("bytes of address", to.len(), limits::LABEL_BYTES)]),
             Self::ReserveUpload(bytes) => check_sizes(&[(
                 "bytes of attachment",
                 usize::try_from(*bytes).unwrap_or(usize::MAX),

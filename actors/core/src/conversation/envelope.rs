@@ -17,6 +17,8 @@ pub struct MailEnvelope {
     pub cc: Vec<String>,
     /// It is inbound, from a participant other than the customer.
     pub is_third_party: bool,
+    /// It is inbound and needed no agent, like an out-of-office notice, so replies pass over it.
+    pub is_automatic: bool,
     /// It belongs to a side thread: the customer is neither its sender nor a recipient.
     pub is_side: bool,
     /// The message that it answers or forwards.
@@ -39,6 +41,19 @@ impl MailEnvelope {
     pub fn is_addressed_to(&self, address: &str) -> bool {
         self.recipients().any(|one| is_same_address(one, address))
     }
+
+    /// True for the sender and the recipients.
+    pub fn involves(&self, address: &str) -> bool {
+        is_same_address(&self.from, address) || self.is_addressed_to(address)
+    }
+
+    /// Keeps the first occurrence of each recipient.
+    pub fn dedup(&mut self) {
+        let mut seen = std::collections::BTreeSet::new();
+        for list in [&mut self.to, &mut self.cc] {
+            list.retain(|address| seen.insert(address.to_lowercase()));
+        }
+    }
 }
 
 /// A recipient who was rejected, or whose copy bounced.
@@ -48,6 +63,17 @@ pub struct FailedRecipient {
     pub address: String,
     /// The server's response.
     pub error: String,
+}
+
+impl FailedRecipient {
+    /// The error of a message that these recipients lack.
+    pub fn summary(failed: &[Self]) -> String {
+        let each: Vec<String> = failed
+            .iter()
+            .map(|one| format!("{} ({})", one.address, one.error))
+            .collect();
+        format!("not delivered to {}", each.join(", "))
+    }
 }
 
 /// Compares e-mail addresses, ignoring case.

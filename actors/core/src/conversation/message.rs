@@ -320,6 +320,7 @@ impl Message {
         if self.status == MessageStatus::Sent {
             self.parts.retain(|id, _| ids.contains(id));
             self.accepted.clear();
+            self.undelivered.clear();
         }
         for id in ids {
             self.parts.entry(id).or_default();

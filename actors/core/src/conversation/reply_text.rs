@@ -257,6 +257,7 @@ fn is_app_signature(line: &str) -> bool {
 
 fn is_request(line: &str) -> bool {
     line.ends_with(['?', '？', '!', '！', '。'])
+        || line.ends_with('.') && !is_contact_line(line)
         || starts_with_any(line, "p.s")
         || contains_any(line, CHINESE_REQUESTS)
         || line

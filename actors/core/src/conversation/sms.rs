@@ -11,6 +11,10 @@ use crate::time::TimeMs;
 
 /// The header of a text that the carrier reported as an opt-out, whatever its words. Never set before feature level 3.
 pub const OPT_OUT_HEADER: &str = "opt-out";
+/// The header of a keyword that answered an agent's question, and so is no opt-out. Never set before feature level 3.
+pub const ANSWER_HEADER: &str = "answer";
+/// The header with the number that a text was sent to, if that is not the account's `from`.
+pub const TO_HEADER: &str = "to";
 
 /// What the parts of one text have in common.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +27,9 @@ pub struct SmsEnvelope {
     pub reference: u16,
     /// The number of parts.
     pub total: u8,
+    /// The number that it was sent to, if that is not the account's `from`.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub to: Option<String>,
 }
 
 /// Undecoded user data: a character may span two parts.

@@ -29,6 +29,7 @@ pub mod keys;
 pub mod lead;
 pub mod merge;
 pub mod ownership;
+pub mod participant;
 pub mod person;
 pub mod personal_data;
 pub mod record;

@@ -246,11 +246,13 @@ variants! {
     crate::conversation::ReopenCause as ReopenCause { 3: Reply Bounce Snooze Timeout Assigned; }
     crate::conversation::ConversationAction as ConversationAction {
         2: Accept Decline Send Draft ToQueue ToAgent Link Close Leave Rate Retry Dismiss Delete;
+        3: Readdress;
         3: Pending Snooze Resume Assign Merge Spam;
         3: Script;
     }
     crate::conversation::ConversationChange as ConversationChange {
         2: Receive Start Act Sms Cursor Claim Settle Receipt Upload;
+        3: Rejected Bounced;
         3: MailImport;
         3: Presence;
         3: ReserveUpload CompleteUpload AbortUpload;

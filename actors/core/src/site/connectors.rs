@@ -41,9 +41,52 @@ pub struct EmailSpec {
     /// The base URL of unsubscribe links, if not the `[web]` name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub unsubscribe_url: Option<String>,
+    /// Further addresses that are delivered to this mailbox.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub aliases: Vec<String>,
+    /// The signature of agents' messages, with `{agent}` for their name.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub signature: Option<String>,
+}
+
+impl super::Site {
+    /// An agent's display name, or else that of their extension.
+    pub fn agent_name(&self, agent: &crate::ids::AgentId) -> Option<String> {
+        let spec = self.agents.get(agent)?;
+        spec.name
+            .clone()
+            .or_else(|| self.extensions.get(spec.extension.as_ref()?)?.name.clone())
+    }
+
+    /// An account's signature for an agent or user. A line with only `{agent}` is dropped if they have no name.
+    pub fn email_signature(&self, account: &AccountId, author: &str) -> String {
+        let template = self
+            .accounts
+            .get(account)
+            .and_then(|spec| spec.email.signature.as_deref());
+        let name = self.agent_name(&author.into()).unwrap_or_default();
+        let lines = template
+            .unwrap_or_default()
+            .lines()
+            .filter(|line| !name.is_empty() || line.trim() != "{agent}");
+        lines
+            .collect::<Vec<_>>()
+            .join("\n")
+            .replace("{agent}", &name)
+    }
 }
 
 impl EmailSpec {
+    /// True for the mailbox's address and aliases, with or without a `+tag` (RFC 5233).
+    pub fn receives(&self, address: &str) -> bool {
+        let Some((local, domain)) = address.rsplit_once('@') else {
+            return false;
+        };
+        let untagged = format!("{}@{domain}", local.split('+').next().unwrap_or(local));
+        let mut own = self.aliases.iter().chain([&self.address]);
+        own.any(|own| own.eq_ignore_ascii_case(address) || own.eq_ignore_ascii_case(&untagged))
+    }
+
     /// The IMAP login.
     pub fn user(&self) -> &str {
         self.user.as_deref().unwrap_or(&self.address)

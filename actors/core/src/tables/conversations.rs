@@ -59,7 +59,9 @@ pub const CONVERSATION_MESSAGE: Declaration<Message> = Declaration {
     contents: "Messages and drafts of conversations",
     key: Key::Disk(|row| keys::message_key(row.id)),
     client: Client::Inherited,
-    subject: Subject::Inherited(Erasure::Redact),
+    subject: Subject::Inherited(Erasure::Custom(|person, at, value| {
+        person.scan_message(at, value)
+    })),
     parent: Some(|at, row| Some(at.conversation(row.id.conversation))),
     retention: Retention::WithParent,
 };
@@ -70,7 +72,7 @@ pub const CONVERSATION_DRAFT: Declaration<MessageContent> = Declaration {
     contents: "Messages and drafts of conversations",
     key: Key::External,
     client: Client::Inherited,
-    subject: Subject::Inherited(Erasure::Redact),
+    subject: Subject::Inherited(Erasure::Custom(|person, _, value| person.scan_draft(value))),
     parent: Some(|at, _| Some(at.conversation(InteractionId(at.trailing_id()?)))),
     retention: Retention::Cascade(&[(Table::Conversation, |_, key| vec![key.to_vec()])]),
 };

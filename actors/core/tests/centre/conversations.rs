@@ -5,6 +5,8 @@ mod lifecycle;
 mod messages;
 mod ownership;
 mod presence;
+mod recipients;
+mod replies;
 mod routing;
 mod script;
 mod uploads;

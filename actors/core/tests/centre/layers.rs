@@ -16,6 +16,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "tables",
         &[
+            "crm/participant",
             "crm/personal_data",
             "state/command",
             "state/command/action",
@@ -141,6 +142,10 @@ const LAYERS: &[(&str, &[&str])] = &[
             "conversation/rules/retention",
             "conversation/rules/save",
             "conversation/rules/sms_policy",
+            "conversation/rules/addressing",
+            "conversation/rules/participant_erasure",
+            "conversation/rules/threading",
+            "conversation/rules/undelivered",
             "crm/rules/case_calls",
             "crm/rules/case_dates",
             "crm/rules/cases",

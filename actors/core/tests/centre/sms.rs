@@ -34,6 +34,7 @@ fn change(world: &mut World, change: ConversationChange) -> Reply {
 fn store(world: &mut World, parts: &[(u8, &str)]) -> Vec<Vec<u8>> {
     for &(number, text) in parts {
         let envelope = SmsEnvelope {
+            to: None,
             account: ACCOUNT.into(),
             from: NUMBER.into(),
             reference: 1,

@@ -1,17 +1,16 @@
 //! `strowger interaction …`: conversations on digital channels.
 
 mod bulk;
+mod compose;
 
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
-use strowger_api::{
-    ConversationCommand, ConversationMessage, NewConversation, NewConversationMessage, ops,
-};
+use strowger_api::{ConversationCommand, ConversationMessage, ops};
 
 use self::bulk::{ProblemSelection, Selection};
 use super::listing::{self, GenericListArgs};
-use super::{Session, command_id, confirm, recording};
+use super::{Session, confirm, recording};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text;
@@ -36,16 +35,23 @@ pub enum InteractionVerb {
         id: String,
     },
     /// Send an SMS, e-mail or messenger message
-    Send(Box<Outbound>),
+    Send(Box<compose::Outbound>),
     /// Reply in a conversation
-    Reply {
+    Reply(Box<compose::Reply>),
+    /// Forward an e-mail with its attachments; the answer joins the conversation
+    Forward(Box<compose::Forward>),
+    /// Resend a failed e-mail to a corrected address
+    Readdress {
         /// Interaction ID
         id: String,
-        /// Message text
-        text: String,
-        /// Add an internal note instead
-        #[arg(long)]
-        note: bool,
+        /// Message number
+        message: u32,
+        /// Corrected address
+        #[arg(long, value_name = "ADDRESS")]
+        to: String,
+        /// Wrong address, if several recipients failed
+        #[arg(long, value_name = "ADDRESS")]
+        replaces: Option<String>,
     },
     /// Transfer a conversation to a queue or agent, reopening it if closed
     Transfer {
@@ -184,27 +190,6 @@ pub struct Filter {
     watch: bool,
 }
 
-/// An outbound message.
-#[derive(Debug, clap::Args)]
-pub struct Outbound {
-    /// Sending account, such as sms:main
-    account: String,
-    /// Message text
-    text: String,
-    /// Recipient; defaults to the address of the customer or case
-    #[arg(long, required_unless_present_any = ["customer", "case"])]
-    to: Option<String>,
-    /// Customer ID
-    #[arg(long)]
-    customer: Option<String>,
-    /// Case ID
-    #[arg(long)]
-    case: Option<String>,
-    /// E-mail subject
-    #[arg(long)]
-    subject: Option<String>,
-}
-
 /// Runs a subcommand.
 pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
     use ConversationCommand as Command;
@@ -217,21 +202,23 @@ pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
             listing::print_or_watch(&order, || list(session, &filter))
         }
         InteractionVerb::Show { id } => show(session, &id),
-        InteractionVerb::Send(outbound) => send(session, *outbound),
-        InteractionVerb::Reply { id, text, note } => {
-            let message = NewConversationMessage {
-                id: Some(command_id()),
-                text,
-                note,
-                ..Default::default()
-            };
-            stored(
-                session,
-                session
-                    .client
-                    .send(ops::interaction_reply(&id).json(), &message)?,
-            )
-        }
+        InteractionVerb::Send(outbound) => compose::send(session, *outbound),
+        InteractionVerb::Reply(reply) => compose::reply(session, *reply),
+        InteractionVerb::Forward(forward) => compose::forward(session, *forward),
+        InteractionVerb::Readdress {
+            id,
+            message: seq,
+            to,
+            replaces,
+        } => send_command(
+            session,
+            &id,
+            &Command::Retry {
+                seq,
+                to: Some(to),
+                replaces,
+            },
+        ),
         InteractionVerb::Download {
             id,
             attachment,
@@ -273,7 +260,11 @@ pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
             outcome,
             note,
         } => selection.apply(session, &Command::Close { outcome, note }),
-        InteractionVerb::Retry(messages) => messages.apply(session, |seq| Command::Retry { seq }),
+        InteractionVerb::Retry(messages) => messages.apply(session, |seq| Command::Retry {
+            seq,
+            to: None,
+            replaces: None,
+        }),
         InteractionVerb::Dismiss(messages) => {
             messages.apply(session, |seq| Command::Dismiss { seq })
         }
@@ -411,6 +402,11 @@ fn transcript_entry(message: &ConversationMessage, zone: &jiff::tz::TimeZone) ->
         status,
         ..
     } = message;
+    let sender = if message.third_party {
+        "participant"
+    } else {
+        sender.as_str()
+    };
     let author = message
         .author
         .as_ref()
@@ -423,6 +419,20 @@ fn transcript_entry(message: &ConversationMessage, zone: &jiff::tz::TimeZone) ->
             text::local(&message.at, zone)
         ),
     ];
+    for (name, addresses) in [
+        ("from", message.from.as_slice()),
+        ("to", message.to.as_slice()),
+        ("cc", message.cc.as_slice()),
+        ("undelivered", message.undelivered.as_slice()),
+    ] {
+        lines.extend((!addresses.is_empty()).then(|| format!("{name}: {}", addresses.join(", "))));
+    }
+    lines.extend(message.forward.map(|seq| format!("forwards #{seq}")));
+    lines.extend(
+        message
+            .forwarded
+            .then(|| "side thread, without the customer".to_owned()),
+    );
     lines.extend(message.error.iter().map(|error| format!("reason: {error}")));
     lines.extend(message.text.lines().map(|line| format!("> {line}")));
     lines.extend(message.notices.iter().map(|text| format!("notice: {text}")));
@@ -437,25 +447,6 @@ fn transcript_entry(message: &ConversationMessage, zone: &jiff::tz::TimeZone) ->
         .iter()
         .map(|line| text::sanitise(line).into_owned() + "\n")
         .collect()
-}
-
-fn send(session: &Session, outbound: Outbound) -> Result<Exit, Failure> {
-    let request = NewConversation {
-        id: Some(command_id()),
-        account: outbound.account,
-        to: outbound.to.unwrap_or_default(),
-        subject: outbound.subject.unwrap_or_default(),
-        text: outbound.text,
-        attachments: Vec::new(),
-        customer: outbound.customer,
-        case: outbound.case,
-    };
-    stored(
-        session,
-        session
-            .client
-            .send(ops::interaction_send().json(), &request)?,
-    )
 }
 
 fn delete(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {

@@ -28,7 +28,11 @@ impl App {
         let (text, command) = match (verb, seq.parse::<u32>()) {
             (Verb::Retry, Ok(seq)) => (
                 english("retry the message ({who})"),
-                ConversationCommand::Retry { seq },
+                ConversationCommand::Retry {
+                    seq,
+                    to: None,
+                    replaces: None,
+                },
             ),
             (Verb::Dismiss, Ok(seq)) => (
                 english("dismiss the problem ({who})"),

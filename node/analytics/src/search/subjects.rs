@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use strowger_core::call::cdr::{CdrRow, read_cdr};
+use strowger_core::crm::participant::mentioned_addresses;
 use strowger_core::crm::person::redact_numbers;
 use strowger_core::crm::{Version, VersionContent};
 use strowger_core::encoding::rewrite_strings;
@@ -23,7 +24,9 @@ use strowger_core::tables::{self, Context, Declaration, Erasure, Key, Subject, V
 use super::terms::{Document, Field};
 
 /// The tables whose custom erasure [`add_custom`] covers. Other such tables are scanned.
-const CUSTOM: [Table; 7] = [
+const CUSTOM: [Table; 9] = [
+    Table::ConversationMessage,
+    Table::ConversationDraft,
     Table::Cdr,
     Table::Recording,
     Table::Transcript,
@@ -110,6 +113,18 @@ fn describe<R: Serialize + DeserializeOwned + 'static, K: RowKey>(
             .for_each(|number| document.add_number(number));
     } else if let Some((table, key)) = declared.parent_of(&at, &row) {
         document.add(Field::Parent, link(table, &key));
+    }
+    if matches!(
+        declared.table,
+        Table::ConversationMessage | Table::ConversationDraft
+    ) {
+        rewrite_strings(value, |_, text| {
+            document.add_all(
+                Field::Address,
+                mentioned_addresses(text).map(str::to_lowercase),
+            );
+            None
+        });
     }
     add_custom(&mut document, rows, &row);
     add_searchable(&mut document, &row);

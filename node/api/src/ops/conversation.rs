@@ -33,9 +33,9 @@ operations! {
     /// Sends an e-mail, SMS or messenger message. A reply enters the account's queue.
     interaction_send(): POST "/v1/interactions" body(NewConversation) -> ConversationMessage,
         "interaction send" [Queues, No, Own], Message, errors [400, 404, 409, 413];
-    /// Sends a reply, or adds an internal note.
+    /// Sends a reply, forwards an e-mail, or adds an internal note.
     interaction_reply(id): POST "/v1/interactions/{id}/messages" body(NewConversationMessage) -> ConversationMessage,
-        "interaction reply" [Queues, No, Own], Message + Essential, errors [404, 409, 413];
+        "interaction reply" [Queues, No, Own], Message + Essential, errors [400, 404, 409, 413];
     /// Uploads an attachment for a new conversation. It expires after a day unless this token sends it.
     attachment_upload(): POST "/v1/attachments" query(AttachmentQuery) body(FileBody) -> MessageAttachment,
         "interaction upload" [House, No, Own], Message, errors [400, 413];
@@ -45,7 +45,7 @@ operations! {
     /// Returns a conversation's draft, which may be empty.
     interaction_draft(id): GET "/v1/interactions/{id}/draft" -> ConversationDraft,
         "interaction draft" [Queues, No, Own], Standard, errors [404];
-    /// Saves the `text` and `attachments` of a draft. The agent's next message deletes it.
+    /// Saves the text, attachments and recipients of a draft. The agent's next message deletes it.
     interaction_save_draft(id): PUT "/v1/interactions/{id}/draft" body(NewConversationMessage) -> ConversationDraft,
         "interaction draft" [No, No, Own], Message, errors [404, 409, 413];
     /// Accepts, declines, transfers, assigns, parks, merges, links or closes a conversation, or retries or dismisses one of its messages.

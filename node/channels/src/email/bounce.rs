@@ -1,13 +1,17 @@
 //! Bounces (RFC 3464): finds the message that one concerns, even under a rewritten Message-ID, and fails it.
 
 use mail_parser::MimeHeaders;
-use strowger_core::conversation::{Message, MessageId, MessageStatus, SendResult, read};
+use strowger_core::conversation::{
+    ConversationChange, FailedRecipient, Message, MessageId, MessageStatus, SendResult,
+    participants, read,
+};
+use strowger_core::limits::MAIL_RECIPIENTS;
 use strowger_delivery::smtp::reply::enhanced_status;
 use strowger_service::conversation;
 use strowger_service::error::ApiError;
 
 use super::unsubscribe::Subscriber;
-use super::{mime, thread};
+use super::{address, mime, thread};
 use crate::attachment::File;
 use crate::connector::Session;
 
@@ -25,10 +29,16 @@ pub(super) struct DsnReport {
     ids: Vec<String>,
     /// The text of that message, if it was returned.
     returned_text: String,
+    /// Empty for a delay or relay notice.
+    bounces: Vec<Bounce>,
+}
+
+/// The failure of one recipient.
+struct Bounce {
     /// The original and final recipient.
     recipients: Vec<String>,
-    /// The diagnostic; `None` for a delay or relay notice.
-    failure: Option<String>,
+    /// The diagnostic.
+    failure: String,
     /// The mailbox or domain does not exist.
     is_hard: bool,
 }
@@ -42,14 +52,10 @@ impl DsnReport {
             .iter()
             .skip_while(|file| !file.media_type.ends_with("delivery-status"));
         let status = String::from_utf8_lossy(&parts.next()?.bytes)
-            .replace("\r\n ", " ")
-            .replace("\r\n\t", " ");
-        let field = |name: &str| {
-            let mut fields = status.lines().filter_map(|line| line.split_once(':'));
-            fields
-                .find(|(field, _)| field.eq_ignore_ascii_case(name))
-                .map(|(_, value)| value.trim())
-        };
+            .replace("\r\n", "\n")
+            .replace("\n ", " ")
+            .replace("\n\t", " ");
+        field(&status, "Action")?;
         let (mut ids, mut returned_text) = (Vec::new(), String::new());
         if let Some((original, body)) = parts.next().and_then(|file| mime::split(&file.bytes).ok())
         {
@@ -65,26 +71,15 @@ impl DsnReport {
             returned_text = mime::decode(&original, body).body.text;
         }
         ids.extend(header.in_reply_to().as_text().map(unbracket));
-        let reasons = [field("Diagnostic-Code"), field("Status")]
-            .into_iter()
-            .flatten();
-        let diagnostic = reasons.clone().next().unwrap_or("no reason given");
-        let recipients = [field("Original-Recipient"), field("Final-Recipient")]
-            .into_iter()
-            .flatten();
+        let bounces = status
+            .split("\n\n")
+            .filter_map(Bounce::parse)
+            .take(MAIL_RECIPIENTS)
+            .collect();
         Some(Self {
             ids,
             returned_text,
-            recipients: recipients
-                .filter_map(|value| value.rsplit(';').next())
-                .map(unbracket)
-                .collect(),
-            failure: field("Action")?
-                .eq_ignore_ascii_case("failed")
-                .then(|| mime::label(&format!("bounced: {diagnostic}"))),
-            is_hard: reasons
-                .filter_map(enhanced_status)
-                .any(|code| matches!(code, [5, 1, 1..=3 | 6 | 10])),
+            bounces,
         })
     }
 
@@ -92,7 +87,7 @@ impl DsnReport {
     pub async fn record(self, session: &Session) -> Result<bool, ApiError> {
         session.until_settled().await;
         let (context, account) = (&session.context, &session.id);
-        let Some((message, recipient)) = self.find_message(session) else {
+        let Some((message, recipients)) = self.find_message(session) else {
             // The conversation was deleted, and the report would bring its text back.
             let mut texts = self.ids.iter().chain([&self.returned_text]);
             let id = texts.find_map(|text| thread::token_in(&context.vault, text));
@@ -100,22 +95,40 @@ impl DsnReport {
                 id.is_some_and(|id| read::conversation(&*context.cluster.rows(), id).is_none())
             );
         };
-        let Some(failure) = self.failure else {
-            return Ok(true);
-        };
-        // Otherwise only a forwarding target or a list member is gone.
-        let is_recipient = self.recipients.is_empty()
-            || self
+        let mut failed = Vec::new();
+        for bounce in self.bounces {
+            let named = bounce
                 .recipients
                 .iter()
-                .any(|one| one.eq_ignore_ascii_case(&recipient));
-        if self.is_hard
-            && is_recipient
-            && let Some(subscriber) = Subscriber::of(session, &recipient)
-        {
-            subscriber.suppress(context, "hard bounce").await?;
+                .find_map(|one| address::find(recipients.iter(), one));
+            // Otherwise only a forwarding target or a list member is gone.
+            let recipient = match (recipients.as_slice(), bounce.recipients.is_empty()) {
+                ([only], true) => Some(only.clone()),
+                _ => named,
+            };
+            if bounce.is_hard
+                && let Some(subscriber) = recipient
+                    .as_ref()
+                    .and_then(|one| Subscriber::of(session, one))
+            {
+                subscriber.suppress(context, "hard bounce").await?;
+            }
+            let address = recipient.or(bounce.recipients.into_iter().next());
+            failed.push(FailedRecipient {
+                address: address.unwrap_or_else(|| "unknown".to_owned()),
+                error: bounce.failure,
+            });
         }
-        if matches!(
+        let Some(failure) = failed.first().map(|one| one.error.clone()) else {
+            return Ok(true);
+        };
+        if recipients.len() > 1 {
+            conversation::propose(
+                context,
+                ConversationChange::Bounced(account.clone(), message.id, failed),
+            )
+            .await?;
+        } else if matches!(
             message.status,
             MessageStatus::Sending | MessageStatus::Unknown
         ) {
@@ -126,8 +139,8 @@ impl DsnReport {
         Ok(true)
     }
 
-    /// The bounced message and its recipient.
-    fn find_message(&self, session: &Session) -> Option<(Message, String)> {
+    /// The bounced message and its recipients.
+    fn find_message(&self, session: &Session) -> Option<(Message, Vec<String>)> {
         let rows = session.context.cluster.rows();
         let id = self
             .ids
@@ -143,7 +156,9 @@ impl DsnReport {
             None => (1..=row.messages)
                 .filter_map(|seq| read::message(&*rows, MessageId { conversation, seq }))
                 .filter(|message| {
-                    !message.parts.is_empty() || message.status == MessageStatus::Unknown
+                    !message.parts.is_empty()
+                        || !message.undelivered.is_empty()
+                        || message.status == MessageStatus::Unknown
                 })
                 .max_by_key(|message| {
                     let mut returned = self.returned_text.split_whitespace();
@@ -154,8 +169,46 @@ impl DsnReport {
                         .all(|word| returned.next() == Some(word))
                 })?,
         };
-        Some((message, row.party.address))
+        let recipients = participants::envelope_of(&row, &message)
+            .recipients()
+            .cloned()
+            .collect();
+        Some((message, recipients))
     }
+}
+
+impl Bounce {
+    /// Parses a group of per-recipient fields; `None` unless it reports a failure.
+    fn parse(group: &str) -> Option<Self> {
+        field(group, "Action").filter(|action| action.eq_ignore_ascii_case("failed"))?;
+        let reasons = [field(group, "Diagnostic-Code"), field(group, "Status")]
+            .into_iter()
+            .flatten();
+        let diagnostic = reasons.clone().next().unwrap_or("no reason given");
+        let recipients = [
+            field(group, "Original-Recipient"),
+            field(group, "Final-Recipient"),
+        ]
+        .into_iter()
+        .flatten();
+        Some(Self {
+            recipients: recipients
+                .filter_map(|value| value.rsplit(';').next())
+                .map(unbracket)
+                .collect(),
+            failure: mime::label(&format!("bounced: {diagnostic}")),
+            is_hard: reasons
+                .filter_map(enhanced_status)
+                .any(|code| matches!(code, [5, 1, 1..=3 | 6 | 10])),
+        })
+    }
+}
+
+fn field<'a>(fields: &'a str, name: &str) -> Option<&'a str> {
+    let mut fields = fields.lines().filter_map(|line| line.split_once(':'));
+    fields
+        .find(|(field, _)| field.eq_ignore_ascii_case(name))
+        .map(|(_, value)| value.trim())
 }
 
 fn unbracket(value: &str) -> String {

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use strowger_core::conversation::{
-    Attachment, ConversationAction, ConversationRow, InboundMessage, InboundRouting,
-    MessageContent, MessageId, MessageSender, read,
+    Attachment, ConversationAction, InboundMessage, InboundRouting, MailEnvelope, MessageContent,
+    MessageId, MessageSender, read,
 };
 use strowger_core::limits::{ATTACHMENT_BYTES, OPEN_CONVERSATIONS};
 use strowger_core::time::TimeMs;
@@ -19,7 +19,7 @@ use super::imap::{Imap, ListedMessage, Refusable};
 use super::parse::{self, Email};
 use super::replay::{self, ReplayStatus};
 use super::rules::{self, Verdict};
-use super::{mime, thread, unsubscribe};
+use super::{address, mime, thread, unsubscribe};
 use crate::attachment::File;
 use crate::connector::{Session, blocking, reason};
 use crate::{inbound, limits};
@@ -147,6 +147,10 @@ fn classify(
     message.cursor = Some(position.cursor.clone());
     message.dedup.get_or_insert_with(|| position.id.clone());
     message.conversation = thread::find_conversation(session, message);
+    address::match_spelling(session, message);
+    if !session.context.has_level(3) {
+        *message.content.envelope = MailEnvelope::default();
+    }
     (message.queue, message.priority) = (verdict.queue, verdict.priority.unwrap_or(0));
     // A flagged reply to our own mail is a false positive.
     let is_spam = verdict
@@ -208,7 +212,7 @@ async fn commit(
         return Ok(Outcome::Duplicate);
     }
     if !is_history {
-        unsubscribe::handle_mailto(session, &mut message).await?;
+        unsubscribe::handle_mailto(session, &mut message, !email.files.is_empty()).await?;
     }
     let is_queued = message.routing == InboundRouting::Queue;
     let is_full = || is_queued && open_conversations(session) >= OPEN_CONVERSATIONS;
@@ -220,19 +224,16 @@ async fn commit(
         && email.origin == Origin::Person
         && novelty == ReplayStatus::New
         && purpose != Purpose::Backlog
-        && !is_own(session, &message);
-    let previous = read::latest(
-        &*context.cluster.rows(),
-        &session.tenant,
-        &session.id,
-        &message.from.address,
-    );
+        && !is_own(session, &message)
+        && !is_recent_sender(session, &message);
+    let is_atomic = context.has_level(3);
+    message.acknowledge = may_acknowledge && is_atomic;
     upload(session, &mut message, email.files, download).await?;
     match conversation::receive(context, message).await {
         Ok(reply) if novelty == ReplayStatus::Read && !reply.duplicate => {
             replay::warn_agent(session, reply.message).await
         }
-        Ok(reply) if may_acknowledge => auto_reply(session, reply.message, previous).await,
+        Ok(reply) if may_acknowledge && !is_atomic => auto_reply(session, reply.message).await,
         Ok(_) => {}
         Err(_) if is_full() => return Ok(Outcome::Full),
         Err(refused) => return Err(refused),
@@ -313,17 +314,28 @@ pub(super) async fn set_aside(
         .map_err(reason)
 }
 
-/// Acknowledges a new conversation, unless the sender's `previous` one is recent.
-async fn auto_reply(session: &Session, received: MessageId, previous: Option<ConversationRow>) {
-    let now = session.context.now().0;
-    let is_recent = previous
-        .is_some_and(|row| now.saturating_sub(row.updated_at.0) < limits::AUTO_REPLY_INTERVAL_MS);
+/// Not acknowledging such a sender ends loops with unmarked responders.
+fn is_recent_sender(session: &Session, message: &InboundMessage) -> bool {
+    let (rows, now) = (session.context.cluster.rows(), session.context.now().0);
+    let previous = read::latest(&*rows, &session.tenant, &session.id, &message.from.address);
+    previous
+        .is_some_and(|row| now.saturating_sub(row.updated_at.0) < limits::AUTO_REPLY_INTERVAL_MS)
+}
+
+/// Acknowledges a new conversation in a second commit, below feature level 3.
+async fn auto_reply(session: &Session, received: MessageId) {
+    let is_open = session
+        .context
+        .state
+        .read()
+        .conversations
+        .contains_key(&received.conversation);
     let Some(text) = session
         .spec
         .email
         .auto_reply
         .as_ref()
-        .filter(|_| received.seq == 1 && !is_recent)
+        .filter(|_| received.seq == 1 && is_open)
     else {
         return;
     };

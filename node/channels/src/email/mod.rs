@@ -1,5 +1,6 @@
 //! The e-mail channel: IMAP inbound, SMTP outbound.
 
+mod address;
 mod automatic;
 mod backlog;
 mod bounce;

@@ -48,6 +48,7 @@ pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
     let thread = thread_keys(&header);
     let (mut content, files) = fit(decoded);
     content.headers = metadata(&header, &thread);
+    content.envelope = super::address::envelope(&header);
     // Some devices reuse one Message-ID, so a duplicate must also have the same date, subject and body.
     let dedup = header.message_id().map(|id| {
         let fields = [

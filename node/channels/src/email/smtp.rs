@@ -1,11 +1,12 @@
 //! The SMTP transport of a mailbox.
 
-use strowger_core::conversation::{ConversationRow, Message};
+use strowger_core::conversation::{ConversationChange, ConversationRow, FailedRecipient, Message};
 use strowger_delivery::smtp::{Account, Client, Secret, Server};
-use strowger_platform::failure::Failure;
+use strowger_platform::failure::{Failure, Scope};
+use strowger_service::conversation;
 
 use super::compose::compose;
-use super::{roots, secret, thread};
+use super::{address, roots, secret, thread};
 use crate::connector::{SECRET_MISSING, Session, blocking};
 use crate::outbox::Transport;
 
@@ -28,13 +29,43 @@ impl Transport for Client {
     ) -> Result<Vec<String>, Failure> {
         let files = session.attachments(message).await?;
         let own_id = thread::message_id(session, message.id);
-        let (account, row, message) = (session.clone(), row.clone(), message.clone());
-        let email = blocking(move || compose(&account, &row, &message, files)).await;
+        let (account, row, copy) = (session.clone(), row.clone(), message.clone());
+        let email = blocking(move || compose(&account, &row, &copy, files)).await;
         let email = email.map_err(Failure::permanent)?;
-        let assigned_id = Box::pin(Self::send(self, session, &email)).await?;
+        let accepted = Box::pin(self.send_partially(session, &email)).await?;
         // Earlier levels would bill a second id as a second part.
-        let assigned_id = assigned_id.filter(|_| session.context.state.read().has_level(3));
-        Ok(std::iter::once(own_id).chain(assigned_id).collect())
+        let assigned_id = accepted.id.filter(|_| session.context.has_level(3));
+        let ids = std::iter::once(own_id).chain(assigned_id).collect();
+        match accepted.rejected.is_empty() {
+            true => Ok(ids),
+            false => Err(record_rejected(session, message, ids, accepted.rejected).await),
+        }
+    }
+}
+
+/// Commits who lacks the message before the attempt fails, so that a retry spares the others.
+async fn record_rejected(
+    session: &Session,
+    message: &Message,
+    ids: Vec<String>,
+    rejected: Vec<(String, Failure)>,
+) -> Failure {
+    let is_deferred = rejected
+        .iter()
+        .any(|(_, failure)| failure.scope == Scope::Temporary);
+    let recipients: Vec<FailedRecipient> = rejected
+        .into_iter()
+        .map(|(to, failure)| FailedRecipient {
+            address: address::find(message.content.envelope.recipients(), &to).unwrap_or(to),
+            error: super::mime::label(&failure.message),
+        })
+        .collect();
+    let summary = FailedRecipient::summary(&recipients);
+    let change = ConversationChange::Rejected(session.id.clone(), message.id, ids, recipients);
+    match conversation::propose(&session.context, change).await {
+        Ok(_) if is_deferred => Failure::temporary(summary),
+        Ok(_) => Failure::permanent(summary),
+        Err(_) => Failure::unknown_outcome(summary),
     }
 }
 

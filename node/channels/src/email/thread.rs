@@ -38,17 +38,20 @@ pub(super) fn message_id(session: &Session, id: MessageId) -> String {
 /// The outbound message with this Message-ID, which is ours or the one that the SMTP server assigned.
 pub(super) fn find_sent(session: &Session, message_id: &str) -> Option<MessageId> {
     let local = message_id.split('@').next()?;
-    if let Some(conversation) = token_in(&session.context.vault, local) {
-        let seq = local.rsplit_once('.')?.1.parse().ok()?;
-        return Some(MessageId { conversation, seq });
-    }
     let (rows, account) = (
         session.context.cluster.rows(),
         (&session.tenant, &session.id),
     );
-    [message_id, local]
+    // The alias comes first, since it follows a merge.
+    let known = [message_id, local]
         .into_iter()
-        .find_map(|id| read::sent_message(&*rows, account, id))
+        .find_map(|id| read::sent_message(&*rows, account, id));
+    known.or_else(|| {
+        Some(MessageId {
+            conversation: token_in(&session.context.vault, local)?,
+            seq: local.rsplit_once('.')?.1.parse().ok()?,
+        })
+    })
 }
 
 /// The conversation whose message or token an e-mail quotes.

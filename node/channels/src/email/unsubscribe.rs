@@ -2,7 +2,7 @@
 //!
 //! A token signs the recipient's DNC key and client. It needs no stored row, so it outlives the message and campaign.
 
-use strowger_core::conversation::{InboundMessage, InboundRouting};
+use strowger_core::conversation::{InboundMessage, InboundRouting, keywords};
 use strowger_core::ids::ClientName;
 use strowger_core::number::E164;
 use strowger_core::outbound::recipient::address_key;
@@ -98,6 +98,7 @@ pub(super) fn headers(session: &Session, recipient: &str) -> Vec<(&'static str, 
 pub(super) async fn handle_mailto(
     session: &Session,
     message: &mut InboundMessage,
+    has_files: bool,
 ) -> Result<(), ApiError> {
     let subject = message.subject.replace("%20", " ");
     let subscriber = subject
@@ -107,7 +108,10 @@ pub(super) async fn handle_mailto(
         subscriber
             .suppress(&session.context, "unsubscribed by e-mail")
             .await?;
-        if message.content.text.lines().count() <= 1 {
+        let is_bare = !has_files
+            && subject.split_whitespace().count() <= 2
+            && keywords::is_bare_opt_out(&message.content.text);
+        if is_bare && message.routing == InboundRouting::Queue {
             message.routing = InboundRouting::Store;
         }
     }

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use strowger_core::conversation::sms::{OPT_OUT_HEADER, SmsChange};
+use strowger_core::conversation::sms::{ANSWER_HEADER, OPT_OUT_HEADER, SmsChange, TO_HEADER};
 use strowger_core::conversation::{
     ConversationChange, ConversationParty, ConversationRow, InboundMessage, InboundRouting,
-    Message, MessageContent, read,
+    Message, MessageContent, MessageSender, keywords, participants, read,
 };
 use strowger_core::ids::AccountId;
 use strowger_core::number::E164;
@@ -69,9 +69,37 @@ impl<'a> Account<'a> {
         }
     }
 
-    /// Stores a text.
-    pub async fn receive(self, from: &str, text: String, id: Option<&str>) -> Result<(), ApiError> {
-        if let Some(inbound) = self.admit(from, text, id, None).await? {
+    /// The number that a text was sent to, if the account's `from` is another number.
+    pub fn other_number(self, to: &str) -> Option<String> {
+        let address = self.address(to, false);
+        let [own, other] =
+            [&self.spec.sms.from, &address].map(|one| one.trim_start_matches(['+', '0']));
+        let are_numbers = own
+            .bytes()
+            .chain(other.bytes())
+            .all(|byte| byte.is_ascii_digit());
+        // Carriers add or drop prefixes.
+        let is_other = are_numbers && !own.ends_with(other) && !other.ends_with(own);
+        is_other.then_some(address)
+    }
+
+    /// The number that the customer last wrote to before this message, which keeps it stable across attempts.
+    pub fn sender(self, row: &ConversationRow, message: &Message) -> String {
+        let rows = self.context.cluster.rows();
+        let last = participants::recent(&*rows, row)
+            .find(|one| one.id < message.id && one.sender == MessageSender::Customer);
+        last.and_then(|mut one| one.content.headers.remove(TO_HEADER))
+            .unwrap_or_else(|| self.spec.sms.from.clone())
+    }
+
+    /// Stores a text, given its sender and [`Self::other_number`].
+    pub async fn receive(
+        self,
+        numbers: (&str, Option<String>),
+        text: String,
+        id: Option<&str>,
+    ) -> Result<(), ApiError> {
+        if let Some(inbound) = self.admit(numbers, text, id, None).await? {
             conversation::receive(self.context, inbound).await?;
         }
         Ok(())
@@ -81,7 +109,7 @@ impl<'a> Account<'a> {
     /// lose it. Returns the message to store; `None` for a redelivery, which must not undo a later keyword.
     pub async fn admit(
         self,
-        from: &str,
+        (from, to): (&str, Option<String>),
         text: String,
         id: Option<&str>,
         signal: Option<&str>,
@@ -102,13 +130,26 @@ impl<'a> Account<'a> {
                 .iter()
                 .any(|word| keyword.eq_ignore_ascii_case(word));
         let (is_stop, is_flagged) = (self.spec.sms.is_stop(&text), is_signal("STOP"));
+        let is_answer = keywords::is_ambiguous_stop(&text) && self.awaits_answer(from);
+        // The carrier may know keywords that the account does not.
+        let is_keyword = is_stop
+            || keyword
+                .chars()
+                .all(|letter| letter.is_lowercase() || letter.is_uppercase());
         inbound.content = MessageContent::text(text);
+        let headers = &mut inbound.content.headers;
+        headers.extend(to.map(|to| (TO_HEADER.to_owned(), to)));
+        if is_answer && self.context.has_level(3) {
+            headers.insert(ANSWER_HEADER.to_owned(), "yes".to_owned());
+        }
         let Some(number) = from.strip_prefix('+').and_then(E164::from_digits) else {
             return Ok(Some(inbound));
         };
-        if is_stop || is_flagged {
+        if is_stop && !is_answer || is_flagged {
             self.opt_out(from).await?;
-            inbound.routing = InboundRouting::Store;
+            if is_keyword && !is_answer {
+                inbound.routing = InboundRouting::Store;
+            }
             if is_flagged && self.context.has_level(3) {
                 inbound
                     .content
@@ -120,6 +161,12 @@ impl<'a> Account<'a> {
                 .await?;
         }
         Ok(Some(inbound))
+    }
+
+    fn awaits_answer(self, from: &str) -> bool {
+        let rows = self.context.cluster.rows();
+        let latest = read::latest(&*rows, &self.site.tenant, self.id, from);
+        latest.is_some_and(|row| keywords::awaits_answer(&*rows, &row))
     }
 
     /// Adds an address to the DNC list, unless it is a short code or a name.

@@ -156,7 +156,11 @@ impl Callback<'_> {
             }
         }
         let signal = fields["OptOutType"].as_str();
-        match account.admit(&from, text, id.as_deref(), signal).await? {
+        let to = field(sms, fields, "to").and_then(|to| account.other_number(&to));
+        match account
+            .admit((&from, to), text, id.as_deref(), signal)
+            .await?
+        {
             Some(inbound) => mms::receive(account, inbound, fields).await,
             None => Ok(()),
         }
@@ -255,6 +259,7 @@ fn is_signed(password: &str, mut content: String, body: &[u8], signature: &[u8])
 fn field_name<'a>(sms: &'a SmsSpec, name: &'a str) -> &'a str {
     match (sms.protocol, name) {
         (SmsProtocol::Twilio, "from") => "From",
+        (SmsProtocol::Twilio, "to") => "To",
         (SmsProtocol::Twilio, "text") => "Body",
         (SmsProtocol::Twilio, "id") => "MessageSid",
         (SmsProtocol::Twilio, "status") => "MessageStatus",

@@ -75,7 +75,7 @@ impl Gateway {
         };
         let validity = account.validity(row, message, max)?;
         let password = session.secret().map_err(Failure::provider)?;
-        let request = Request::new(account, &password, &row.party.address, message, validity);
+        let request = Request::new(account, &password, row, message, validity);
         let parts = request.parts;
         self.pacer.count(session, parts);
         let (response, text) = self.execute(session, request).await?;
@@ -172,11 +172,12 @@ impl Request {
     fn new(
         account: Account<'_>,
         password: &str,
-        to: &str,
+        row: &ConversationRow,
         message: &Message,
         validity: Duration,
     ) -> Self {
         let sms = &account.spec.sms;
+        let (from, to) = (account.sender(row, message), row.party.address.as_str());
         let template = match sms.protocol {
             SmsProtocol::Twilio => TWILIO,
             SmsProtocol::Kannel => KANNEL,
@@ -189,7 +190,7 @@ impl Request {
             let value: &str = match name {
                 "to" => to,
                 "digits" => to.trim_start_matches('+'),
-                "from" => &sms.from,
+                "from" => &from,
                 "text" => &message.content.text,
                 "id" => &id,
                 "user" => &sms.user,

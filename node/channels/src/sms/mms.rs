@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use std::time::Instant;
 
 use serde_json::Value;
-use strowger_core::conversation::InboundMessage;
+use strowger_core::conversation::{InboundMessage, InboundRouting};
 use strowger_core::site::SmsProtocol;
 use strowger_platform::http_client::{Client, Destinations, Response, describe_error};
 use strowger_service::error::ApiError;
@@ -30,6 +30,10 @@ pub async fn receive(
     let links: Vec<&str> = (0..u16::MAX)
         .map_while(|index| fields[format!("MediaUrl{index}")].as_str())
         .collect();
+    if !links.is_empty() {
+        // A picture says more than the keyword beside it.
+        inbound.routing = InboundRouting::Queue;
+    }
     if !links.is_empty() && account.spec.sms.protocol == SmsProtocol::Twilio {
         match store_with_media(account, inbound.clone(), &links).await {
             Ok(()) => return Ok(()),

@@ -173,6 +173,8 @@ pub fn c_string(bytes: &[u8]) -> String {
 pub struct Delivery {
     /// With a `+` if it is international.
     pub from: String,
+    /// The same for our number.
+    pub to: String,
     /// The sender's type of number is national.
     pub is_national: bool,
     pub is_receipt: bool,
@@ -192,7 +194,7 @@ impl Delivery {
         let mut fields = Fields(&pdu.body);
         let _service_type = fields.string()?;
         let is_national = fields.0.first() == Some(&TON_NATIONAL);
-        let (from, _to, esm_class) = (fields.address()?, fields.address()?, fields.byte()?);
+        let (from, to, esm_class) = (fields.address()?, fields.address()?, fields.byte()?);
         let (coding, mut data) = if pdu.command == DATA_SM {
             let _registered_delivery = fields.byte()?;
             (fields.byte()?, fields.take(0)?)
@@ -230,6 +232,7 @@ impl Delivery {
         }
         Some(Self {
             from,
+            to,
             is_national,
             is_receipt: esm_class & MESSAGE_TYPE != 0,
             coding,

@@ -35,7 +35,11 @@ pub async fn flush(account: Account<'_>, bound_at: TimeMs) -> Result<(), ApiErro
             format!("parts {} {}", row.id, row.parts.len()),
         );
         match join(&row, account.spec.sms.alphabet) {
-            Some(text) => account.receive(from, text, Some(&id)).await?,
+            Some(text) => {
+                account
+                    .receive((from, row.envelope.to.clone()), text, Some(&id))
+                    .await?
+            }
             None => {
                 let data: Vec<u8> = row
                     .parts
@@ -93,6 +97,7 @@ mod tests {
                 from: String::new(),
                 reference: 1,
                 total: 4,
+                to: None,
             },
             parts: [
                 (1, part(8, b"\xd8\x3d")),

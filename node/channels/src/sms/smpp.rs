@@ -162,6 +162,7 @@ impl Bind<'_> {
         let Some(Delivery {
             is_national,
             from,
+            to,
             coding,
             data,
             segment,
@@ -179,6 +180,7 @@ impl Bind<'_> {
                 .await;
         };
         let from = account.address(&from, is_national);
+        let to = account.other_number(&to);
         if let Some(Segment {
             reference,
             total,
@@ -190,6 +192,7 @@ impl Bind<'_> {
                 from,
                 reference,
                 total,
+                to: to.filter(|_| account.context.has_level(3)),
             };
             return account
                 .commit(SmsChange::Part(envelope, number, SmsPart { coding, data }))
@@ -198,7 +201,7 @@ impl Bind<'_> {
         // Zeros are a placeholder, and would make every text a duplicate.
         let id = id.filter(|id| normalise(id) != "0");
         match alphabet::decode(&data, coding, account.spec.sms.alphabet) {
-            Some(text) => account.receive(&from, text, id.as_deref()).await,
+            Some(text) => account.receive((&from, to), text, id.as_deref()).await,
             None => {
                 account
                     .set_aside(&from, &data, id.as_deref(), "binary SMS")

@@ -49,6 +49,7 @@ impl Transport for Submitter {
     ) -> Result<Vec<String>, Failure> {
         let (account, sms) = (Account::from_session(session), &session.spec.sms);
         let validity = account.validity(row, message, limits::VALIDITY)?;
+        let from = account.sender(row, message);
         let encoded = alphabet::encode(&message.content.text, sms.alphabet);
         let total = u8::try_from(encoded.parts.len()).unwrap_or(u8::MAX);
         // Stable across attempts, so that the handset can join their parts.
@@ -72,7 +73,7 @@ impl Transport for Submitter {
             };
             let body = |validity: Option<Duration>| {
                 pdu::submit(
-                    &sms.from,
+                    &from,
                     &row.party.address,
                     encoded.coding,
                     segment,

@@ -16,10 +16,9 @@ use strowger_platform::failure::{Failure, Scope};
 use strowger_platform::mail_server::Endpoint;
 use tokio::time::{Instant, timeout};
 
-use super::PARTIAL;
 use super::reply::{Phase, Refusal, assigned_id};
 use super::stream::Stream;
-use super::{Account, Secret};
+use super::{Accepted, Account, Secret};
 use crate::limits;
 
 /// A submission server.
@@ -33,7 +32,7 @@ pub struct Server {
 }
 
 /// The final result of a transaction that leaves the session usable.
-type Completed = Result<Option<String>, Failure>;
+type Completed = Result<Accepted, Failure>;
 
 pub(super) struct Connection {
     smtp: Box<AsyncSmtpConnection>,
@@ -69,7 +68,12 @@ impl Connection {
         let _ = timeout(limits::MAIL_GOODBYE, self.smtp.quit()).await;
     }
 
-    pub async fn submit(&mut self, message: &Message) -> Result<Completed, Refusal> {
+    /// Goes on without a refused recipient if `may_skip` allows it for the scope of the refusal.
+    pub async fn submit(
+        &mut self,
+        message: &Message,
+        may_skip: fn(Scope) -> bool,
+    ) -> Result<Completed, Refusal> {
         let (envelope, content) = (message.envelope(), message.formatted());
         let parameters = match self.parameters(message, &content) {
             Ok(parameters) => parameters,
@@ -77,7 +81,7 @@ impl Connection {
         };
         self.command(Phase::Mail, Mail::new(envelope.from().cloned(), parameters))
             .await?;
-        let mut rejected = Vec::new();
+        let (mut rejected, mut retriable) = (Vec::new(), None);
         for to in envelope.to() {
             let Err(refusal) = self
                 .command(Phase::Rcpt, Rcpt::new(to.clone(), Vec::new()))
@@ -85,26 +89,36 @@ impl Connection {
             else {
                 continue;
             };
-            if refusal.classify().scope != Scope::Permanent
-                || rejected.len() + 1 == envelope.to().len()
-            {
+            let failure = refusal.classify();
+            if refusal.ends_session() || !may_skip(failure.scope) {
                 return Err(refusal);
             }
-            rejected.push(format!("{to} ({})", refusal.text));
+            if rejected.len() + 1 == envelope.to().len() {
+                // One bad address must not fail the message for a recipient who is only deferred.
+                return Err(retriable.unwrap_or(refusal));
+            }
+            let is_retriable = failure.scope != Scope::Permanent;
+            rejected.push((
+                to.to_string(),
+                match refusal.code < Some(500) {
+                    true => Failure::temporary(failure.message),
+                    false => Failure::permanent(failure.message),
+                },
+            ));
+            retriable = retriable.or(is_retriable.then_some(refusal));
         }
         self.command(Phase::Data, Data).await?;
         let reply = self.transfer(content).await?;
         self.has_delivered = true;
-        if !rejected.is_empty() {
-            let what = format!("{PARTIAL} {}", rejected.join(", "));
-            return Ok(Err(Failure::permanent(what)));
-        }
         // Some servers echo an address, which looks like a Message-ID.
         let mut addresses = envelope.to().iter().chain(envelope.from());
         let id = reply.message().find_map(assigned_id);
         let id =
             id.filter(|id| !addresses.any(|address| id.eq_ignore_ascii_case(address.as_ref())));
-        Ok(Ok(id.map(str::to_owned)))
+        Ok(Ok(Accepted {
+            id: id.map(str::to_owned),
+            rejected,
+        }))
     }
 
     /// The extensions that a message needs (RFC 6531, RFC 6152).

@@ -20,6 +20,14 @@ use crate::limits;
 /// The start of the error for a message that only some recipients received.
 const PARTIAL: &str = "sent, except to";
 
+/// A message that the server accepted for at least one recipient.
+pub struct Accepted {
+    /// The id that the server gave it.
+    pub id: Option<String>,
+    /// The other recipients, each with a temporary or permanent failure.
+    pub rejected: Vec<(String, Failure)>,
+}
+
 /// The secret of a login.
 pub enum Secret {
     /// For PLAIN or LOGIN.
@@ -90,16 +98,50 @@ impl Client {
         account: &impl Account,
         message: &Message,
     ) -> Result<Option<String>, Failure> {
+        let Accepted { id, rejected } = self
+            .submit(account, message, |scope| scope == Scope::Permanent)
+            .await?;
+        let rejected: Vec<String> = rejected
+            .iter()
+            .map(|(to, failure)| format!("{to} ({})", failure.message))
+            .collect();
+        match rejected.is_empty() {
+            true => Ok(id),
+            false => Err(Failure::permanent(format!(
+                "{PARTIAL} {}",
+                rejected.join(", ")
+            ))),
+        }
+    }
+
+    /// Submits a message to the recipients that the server accepts, for a caller that tracks the others.
+    ///
+    /// # Errors
+    /// The classified reply, if no recipient has the message or the outcome is unknown.
+    pub async fn send_partially(
+        &self,
+        account: &impl Account,
+        message: &Message,
+    ) -> Result<Accepted, Failure> {
+        self.submit(account, message, |_| true).await
+    }
+
+    async fn submit(
+        &self,
+        account: &impl Account,
+        message: &Message,
+        may_skip: fn(Scope) -> bool,
+    ) -> Result<Accepted, Failure> {
         let mut idle = self.idle.lock().await;
         let mut connection = match idle.take().map(|idle| idle.connection) {
             Some(connection) => connection,
             None => Connection::open(account).await?,
         };
-        let mut result = connection.submit(message).await;
+        let mut result = connection.submit(message, may_skip).await;
         if connection.has_delivered && result.as_ref().is_err_and(reply::Refusal::may_end_session) {
             connection.quit().await;
             connection = Connection::open(account).await?;
-            result = connection.submit(message).await;
+            result = connection.submit(message, may_skip).await;
         }
         let refusal = match result {
             Ok(accepted) => {

@@ -97,16 +97,21 @@ impl Reader {
         after: u32,
         limit: usize,
     ) -> Result<Vec<api::ConversationMessage>, ApiError> {
-        let mut page = conversation::messages(&self.context, row.id, after, limit).await?;
-        for message in page.iter_mut().filter(|_| !self.mask.shows_numbers()) {
-            DiskRow::mask(message, &self.mask);
-        }
-        let mut views: Vec<_> = page.iter().map(view::conversation::message).collect();
-        for one in &mut views {
-            one.headers.retain(|_, _| self.mask.shows_numbers());
-            one.original.take_if(|_| !self.sees_originals());
-        }
-        Ok(views)
+        let page = conversation::messages(&self.context, row.id, after, limit).await?;
+        Ok(page
+            .into_iter()
+            .map(|message| self.render_message(message))
+            .collect())
+    }
+
+    /// Renders a message, with addresses and names masked.
+    pub fn render_message(&self, mut message: Message) -> api::ConversationMessage {
+        DiskRow::mask(&mut message, &self.mask);
+        let mut one = view::conversation::message(&message);
+        one.headers.retain(|_, _| self.mask.shows_numbers());
+        one.original.take_if(|_| !self.sees_originals());
+        one.from_name.take_if(|_| !self.sees_names());
+        one
     }
 
     /// The source of an e-mail cannot be masked.

@@ -4,6 +4,7 @@
 //! and `rows` reads them. The domain files render visible rows, and compute aggregates within the scope.
 
 mod acd;
+pub mod addressing;
 mod call;
 mod chat;
 mod conversation;

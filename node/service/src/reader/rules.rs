@@ -204,6 +204,20 @@ impl Reader {
 fn mask_message(row: &mut Message, mask: &Mask) {
     if !mask.shows_numbers() {
         row.error = row.error.as_deref().map(mask_addresses);
+        let envelope = &mut *row.content.envelope;
+        let failed = row
+            .undelivered
+            .iter_mut()
+            .flat_map(|one| [&mut one.address, &mut one.error]);
+        for text in failed
+            .chain(&mut envelope.to)
+            .chain(&mut envelope.cc)
+            .chain([&mut envelope.from])
+        {
+            *text = mask_addresses(text);
+        }
+        // Mail clients use the address as a display name.
+        envelope.from_name = mask_addresses(&envelope.from_name);
     }
 }
 
@@ -219,7 +233,7 @@ fn mask_transcript(row: &mut TranscriptRow, mask: &Mask) {
 }
 
 /// Masks the e-mail addresses that a server's error quotes, which may include a forwarding target.
-fn mask_addresses(error: &str) -> String {
+pub(super) fn mask_addresses(error: &str) -> String {
     let mask = |word: &str| match word.rsplit_once('@') {
         Some((_, domain)) => format!("{HIDDEN}@{domain}"),
         None => word.to_owned(),

@@ -7,7 +7,8 @@ use std::time::Duration;
 use strowger_actors::connector::Driver;
 use strowger_core::conversation::sms::SmsChange;
 use strowger_core::conversation::{
-    ConversationChange as Change, ConversationReply, Medium, MessageId, SendResult, read,
+    ConversationChange as Change, ConversationReply, FailedRecipient, Medium, MessageId,
+    SendResult, read,
 };
 use strowger_core::ids::AccountId;
 use strowger_core::state::command::Reply;
@@ -83,6 +84,15 @@ impl Connection {
             return None;
         };
         let bounces = self.lived.sim.world().chance.once_in(150);
+        if bounces && let Some(address) = self.copied_recipient(id) {
+            let failed = vec![FailedRecipient {
+                address,
+                error: "undeliverable".to_owned(),
+            }];
+            self.commit(Change::Bounced(self.account.clone(), id, failed))
+                .await;
+            return Some(());
+        }
         let receipt = Change::Receipt {
             account: self.account.clone(),
             part: parts.pop()?,
@@ -90,6 +100,15 @@ impl Connection {
         };
         self.commit(receipt).await;
         Some(())
+    }
+
+    fn copied_recipient(&self, id: MessageId) -> Option<String> {
+        let world = self.lived.sim.world();
+        read::message(&world.nodes.get(&self.lived.node)?.disk, id)?
+            .content
+            .envelope
+            .cc
+            .pop()
     }
 
     /// Every other SMS is long. The receipt of its first part may arrive before the last one is sent.

@@ -9,7 +9,7 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::command::{self, Command};
 use strowger_core::state::{State, decode_row};
 
-use super::providers::party;
+use super::providers::{COPIED, party};
 use crate::customers::site;
 use crate::operators::act;
 use crate::world::World;
@@ -59,7 +59,7 @@ fn handle(world: &mut World, node: u64, state: &State, row: &ConversationRow) ->
         // Some are closed unanswered: the DNC list may refuse every reply.
         _ if row.awaiting_reply_since().is_some() && world.chance.once_in(900) => Action::Send {
             sender: MessageSender::Agent(agent.to_string()),
-            content: MessageContent::text(text.as_str()),
+            content: reply(world, state, row, &text),
             dedup: Some(text),
         },
         _ => Action::Close {
@@ -72,6 +72,15 @@ fn handle(world: &mut World, node: u64, state: &State, row: &ConversationRow) ->
         agent: Some(agent),
         action,
     })
+}
+
+/// Some e-mails have a quotation and a recipient in copy.
+fn reply(world: &mut World, state: &State, row: &ConversationRow, text: &str) -> MessageContent {
+    let mut content = MessageContent::text(text);
+    if state.has_level(3) && row.medium() == Medium::Email && world.chance.once_in(500) {
+        (content.envelope.cc, content.envelope.is_quoting) = (vec![COPIED.to_owned()], true);
+    }
+    content
 }
 
 /// Parks, assigns or merges a conversation.

@@ -101,6 +101,9 @@ impl World {
     }
 }
 
+/// The address that agents put in copy.
+pub(super) const COPIED: &str = "colleague@example.net";
+
 /// A customer's identity on a channel.
 pub(super) fn party(customer: u64, medium: Medium) -> ConversationParty {
     let (address, claimed) = match medium {

@@ -49,6 +49,7 @@ fn gateways_send_receive_and_report_delivery() {
     kannel(&cluster, &smsc, port);
     twilio(&cluster, &smsc);
     super::twilio::opt_outs_and_opt_ins(&cluster, &smsc);
+    super::twilio::cancel_answers_a_question_on_a_second_number(&cluster, &smsc);
     super::twilio::media_become_attachments(&cluster, &smsc);
     template(&cluster, &smsc);
     errors_have_a_scope(&cluster, &smsc);

@@ -38,6 +38,26 @@ pub(super) fn opt_outs_and_opt_ins(cluster: &Cluster, smsc: &Smsc) {
     expect_listed("+14155550112", true);
 }
 
+pub(super) fn cancel_answers_a_question_on_a_second_number(cluster: &Cluster, smsc: &Smsc) {
+    let (number, second) = ("+14155550119", "+14155550199");
+    let id = send(cluster, "main", number, "Keep or cancel?");
+    post(
+        smsc,
+        "inbound",
+        &json!({ "From": number, "To": second, "Body": "Cancel.", "MessageSid": "SM19" }),
+    );
+    expect(cluster, number, "sender", &["agent", "customer"]);
+    assert_ne!(
+        cli(cluster, &["interaction", "show", &id])["state"],
+        "closed"
+    );
+    cli(cluster, &["interaction", "reply", &id, "Cancelled"]);
+    let sent = eventually(SOON, "the reply is submitted", || {
+        smsc.submitted("Body", "Cancelled").pop()
+    });
+    assert_eq!(sent["From"], second);
+}
+
 pub(super) fn media_become_attachments(cluster: &Cluster, smsc: &Smsc) {
     let number = "+14155550120";
     let mut form = json!({ "From": number, "Body": "Look", "MessageSid": "MM1" });

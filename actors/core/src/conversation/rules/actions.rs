@@ -70,6 +70,12 @@ impl State {
             Change::Settle(account, id, result) => {
                 self.settle_message(rows, &(tenant, account), id, result)?
             }
+            Change::Rejected(account, id, ids, failed) => {
+                self.record_rejected(rows, &(tenant, account), id, (ids, failed))?
+            }
+            Change::Bounced(account, id, failed) => {
+                self.record_bounced(rows, &(tenant, account), id, failed)?
+            }
             Change::Receipt {
                 account,
                 part,
@@ -190,6 +196,10 @@ impl State {
                 ));
             }
             Action::Retry(seq) => self.resolve_problem(rows, row, seq, true)?,
+            Action::Readdress { seq, replaces, to } => {
+                self.correct_recipient(rows, row, seq, (replaces, to))?;
+                self.resolve_problem(rows, row, seq, true)?;
+            }
             Action::Dismiss(seq) => self.resolve_problem(rows, row, seq, false)?,
             Action::Delete => {
                 self.remove_from_timeline(rows, row);
@@ -211,7 +221,9 @@ impl State {
         let is_owner = row.closed().is_none() && row.owner_id() == Some(agent);
         let is_allowed = match action {
             Action::Accept | Action::Decline => row.assignee() == Some(agent),
-            Action::Retry(_) | Action::Dismiss(_) => is_owner || row.agents.contains(agent),
+            Action::Retry(_) | Action::Readdress { .. } | Action::Dismiss(_) => {
+                is_owner || row.agents.contains(agent)
+            }
             Action::Close { .. } | Action::Resume | Action::Assign(_) if was_last => true,
             Action::Spam => was_last || row.is_held_by(agent),
             // The merge checks both conversations.
@@ -300,7 +312,7 @@ impl State {
         content: &MessageContent,
     ) -> Result<(), Rejection> {
         self.bind_attachments(rows, row, content)?;
-        match content.is_empty() {
+        match content.is_blank() {
             true => self.discard_draft(rows, row),
             false => {
                 self.writer(rows)
@@ -459,6 +471,7 @@ impl State {
                     MessageContent::text(question),
                 )
                 .is_ok();
+            row.survey_sent = row.survey_pending && self.has_level(3);
         }
         // The idle timeout may have been faster than the agent's wrap-up.
         let reason = row
@@ -473,7 +486,8 @@ impl State {
         let is_due = (row.is_active() || row.is_parked())
             && row.first_response_ms.is_some()
             && row.score.is_none()
-            && !row.survey_pending;
+            && !row.survey_pending
+            && !row.survey_sent;
         self.account_spec(&row.tenant, &row.account)
             .filter(|_| is_due)?
             .survey

@@ -1,13 +1,16 @@
 //! Finds or creates the conversation of an inbound or unsolicited outbound message.
 
 use std::collections::BTreeSet;
+use std::mem::take;
 
+use super::threading::has_room_for;
 use crate::conversation::change::check_envelope;
 use crate::conversation::keys::{self, AliasKind};
+use crate::conversation::participants::SenderRole;
 use crate::conversation::read::resolve_alias;
 use crate::conversation::{
     CloseReason, ConversationParty, ConversationPhase, ConversationReply, ConversationRow,
-    InboundMessage, InboundRouting, Medium, MessageContent, MessageSender, MessageStatus,
+    InboundMessage, InboundRouting, Medium, Message, MessageContent, MessageSender, MessageStatus,
     OutboundMessage,
 };
 use crate::crm::Direction;
@@ -50,21 +53,25 @@ impl State {
         &mut self,
         rows: &mut dyn Rows,
         tenant: &TenantId,
-        new: InboundMessage,
+        mut new: InboundMessage,
         dedup: Option<Vec<u8>>,
     ) -> Result<ConversationReply, Rejection> {
-        let mut row = match self.find_thread(rows, tenant, &new) {
-            Some(row) => row,
-            None => self.new_conversation(
-                tenant,
-                &new.account,
-                new.queue,
-                (new.from.clone(), new.subject),
-            )?,
+        let (mut row, role) = match self.find_thread(rows, tenant, &new) {
+            Some(found) => found,
+            None => {
+                let heading = (new.from.clone(), take(&mut new.subject));
+                (
+                    self.new_conversation(tenant, &new.account, new.queue.take(), heading)?,
+                    SenderRole::Customer,
+                )
+            }
         };
-        let (is_new, score) = (row.messages == 0, survey_answer(&row, &new.content));
+        let (is_new, answer) = (
+            row.messages == 0,
+            self.survey_answer(rows, (&row, role), &new.content),
+        );
         let needs_agent = matches!(new.routing, InboundRouting::Queue | InboundRouting::Offline)
-            && score.is_none();
+            && answer.is_none_or(|answer| answer.says_more);
         let opens = needs_agent && (is_new || row.closed().is_some());
         if opens && self.open_conversations(tenant, &new.account) >= self.open_limit(is_new) {
             return Err(Rejection::Conflict(format!(
@@ -73,7 +80,14 @@ impl State {
                 limits::OPEN_CONVERSATIONS
             )));
         }
-        let message = self.append_message(rows, &mut row, MessageSender::Customer, new.content)?;
+        self.attribute_inbound((&row, role), &mut new);
+        let threads = self.thread_aliases(rows, tenant, &new);
+        let message = self.append_inbound(
+            rows,
+            &mut row,
+            take(&mut new.content),
+            is_new && needs_agent,
+        )?;
         let (id, party) = (
             message.id,
             (tenant, &new.account, new.from.address.as_str()),
@@ -90,11 +104,7 @@ impl State {
             self.close_conversation(rows, &mut row, CloseReason::SetAside, None);
         } else {
             aliases.extend(is_new.then(|| keys::alias(AliasKind::Address, party, "")));
-            aliases.extend(
-                new.thread
-                    .iter()
-                    .map(|key| keys::alias(AliasKind::Thread, party, key)),
-            );
+            aliases.extend(threads);
             if is_new && !needs_agent {
                 self.close_conversation(rows, &mut row, CloseReason::Automatic, None);
             }
@@ -102,73 +112,64 @@ impl State {
         for alias in aliases {
             self.put_alias(rows, &alias, id);
         }
-        if let Some(score) = score {
-            self.score_conversation(rows, &mut row, score);
+        if let Some(answer) = answer {
+            self.score_conversation(rows, &mut row, answer.score);
+        }
+        if role == SenderRole::Customer {
+            update_party(&mut row.party, &new.from);
         }
         if needs_agent {
-            row.unanswered_since.get_or_insert(self.meta.now);
-            row.customer_left = false;
-            row.offline |= new.routing == InboundRouting::Offline;
-            row.blocks_calls &= !row.offline;
-        }
-        for (known, given) in [
-            (&mut row.party.name, new.from.name),
-            (&mut row.party.claimed, new.from.claimed),
-        ] {
-            if !given.is_empty() {
-                *known = given;
-            }
-        }
-        if needs_agent {
-            self.route_inbound(rows, &mut row, is_new);
+            self.request_agent(rows, &mut row, &new, is_new);
         }
         self.save_conversation(rows, row);
         Ok(self.message_reply(id, false))
     }
 
-    /// The conversation that a message continues. The sender must match, so replies to one newsletter stay apart.
-    fn find_thread(
-        &self,
-        rows: &dyn Rows,
-        tenant: &TenantId,
+    /// Appends an inbound message. A late SMS reply follows copies of the texts that it answers.
+    fn append_inbound(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &mut ConversationRow,
+        content: MessageContent,
+        needs_context: bool,
+    ) -> Result<Message, Rejection> {
+        let texts = if needs_context {
+            self.unanswered_texts(rows, row)
+        } else {
+            Vec::new()
+        };
+        // They are written once the message can no longer be refused.
+        row.messages += u32::try_from(texts.len()).unwrap_or(0);
+        let message = self.append_message(rows, row, MessageSender::Customer, content)?;
+        self.copy_texts(rows, row, texts);
+        Ok(message)
+    }
+
+    /// Routes a conversation after an inbound message, and acknowledges a new one.
+    fn request_agent(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &mut ConversationRow,
         new: &InboundMessage,
-    ) -> Option<ConversationRow> {
-        if matches!(new.routing, InboundRouting::SetAside(_)) {
-            return None;
+        is_new: bool,
+    ) {
+        row.unanswered_since.get_or_insert(self.meta.now);
+        row.customer_left = false;
+        row.offline |= new.routing == InboundRouting::Offline;
+        row.blocks_calls &= !row.offline;
+        self.route_inbound(rows, row, is_new);
+        let spec = self
+            .account_spec(&row.tenant, &row.account)
+            .filter(|_| is_new && new.acknowledge);
+        if let Some(text) = spec.and_then(|spec| spec.email.auto_reply.clone()) {
+            // A full outbox must not refuse inbound mail.
+            let _ = self.append_message(
+                rows,
+                row,
+                MessageSender::Automatic,
+                MessageContent::text(text),
+            );
         }
-        let party = (tenant, &new.account, new.from.address.as_str());
-        let address = keys::alias(AliasKind::Address, party, "");
-        let by_key = new.thread.iter().flat_map(|key| {
-            [
-                keys::alias(AliasKind::Thread, party, key),
-                keys::alias(AliasKind::Part, (tenant, &new.account, ""), key),
-            ]
-        });
-        let by_address = (new.thread.is_empty() && new.account.medium().threads_by_address())
-            .then(|| address.clone());
-        let ids = by_key
-            .chain(by_address)
-            .filter_map(|alias| Some(resolve_alias(rows, &alias)?.conversation));
-        new.conversation
-            .into_iter()
-            .chain(ids)
-            .filter_map(|id| self.load_thread(rows, id))
-            .find(|row| {
-                let window_ms = match survey_answer(row, &new.content) {
-                    Some(_) => limits::SURVEY_ANSWER_MS,
-                    None => self.conversation_settings(row).reopen_ms,
-                };
-                (keys::alias(
-                    AliasKind::Address,
-                    (&row.tenant, &row.account, &row.party.address),
-                    "",
-                ) == address
-                    || row.account == new.account && row.has_merged_address(&new.from.address))
-                    && row
-                        .closed()
-                        .is_none_or(|(at, _)| self.meta.now.since(at) < window_ms)
-                    && has_room_for(row, &new.content)
-            })
     }
 
     /// A flood of new conversations must not lock out replies.
@@ -309,28 +310,13 @@ impl State {
     }
 }
 
-pub(super) fn has_room_for(row: &ConversationRow, content: &MessageContent) -> bool {
-    let bytes: u64 = content.files().map(|file| file.bytes).sum();
-    row.messages < limits::CONVERSATION_MESSAGES
-        && row.attachment_bytes + bytes <= limits::CONVERSATION_BYTES
-}
-
-/// The score, if a message answers the pending survey and says nothing else.
-fn survey_answer(row: &ConversationRow, content: &MessageContent) -> Option<u8> {
-    // Mail clients quote the question below an attribution line that ends in a colon.
-    let is_own =
-        |line: &&str| !line.is_empty() && !line.starts_with('>') && !line.ends_with([':', '：']);
-    let mut lines = content
-        .text
-        .lines()
-        .map(str::trim)
-        .take_while(|line| *line != "--")
-        .filter(is_own);
-    let score: u8 = lines.next()?.parse().ok()?;
-    let is_asked = row.survey_pending && row.closed().is_some();
-    (is_asked
-        && (1..=5).contains(&score)
-        && lines.next().is_none()
-        && content.attachments.is_empty())
-    .then_some(score)
+fn update_party(party: &mut ConversationParty, from: &ConversationParty) {
+    for (known, given) in [
+        (&mut party.name, &from.name),
+        (&mut party.claimed, &from.claimed),
+    ] {
+        if !given.is_empty() {
+            known.clone_from(given);
+        }
+    }
 }

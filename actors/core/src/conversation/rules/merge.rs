@@ -343,6 +343,7 @@ fn absorb(target: &mut ConversationRow, source: &mut ConversationRow) {
         .counts
         .queues
         .extend(source.counts.queues.iter().cloned());
+    target.survey_sent |= source.survey_sent;
     target.counts.is_handled |= source.counts.is_handled;
     target.counts.is_accepted |= source.counts.is_accepted;
     target.agent = target.agent.take().or_else(|| source.agent.clone());

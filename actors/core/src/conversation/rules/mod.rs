@@ -2,6 +2,7 @@
 //! everything that follows from it. It refuses before its first side effect.
 
 mod actions;
+mod addressing;
 mod assignment;
 mod attachments;
 mod counters;
@@ -13,6 +14,7 @@ mod merge;
 mod outbox;
 mod outbox_order;
 mod parking;
+mod participant_erasure;
 mod presence;
 mod retention;
 mod routing;
@@ -21,4 +23,6 @@ mod script;
 mod sms;
 mod sms_consent;
 mod sms_policy;
+mod threading;
+mod undelivered;
 mod unrouted;

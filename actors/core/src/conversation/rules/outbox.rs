@@ -27,7 +27,7 @@ impl State {
         rows: &mut dyn Rows,
         row: &mut ConversationRow,
         sender: MessageSender,
-        content: MessageContent,
+        mut content: MessageContent,
     ) -> Result<Message, Rejection> {
         let (now, is_outbound) = (
             self.meta.now,
@@ -41,6 +41,7 @@ impl State {
         }
         if is_outbound {
             self.check_outbox(row)?;
+            self.address_email(rows, row, &sender, &mut content)?;
             if let Some(reason) = self.sms_rejection(rows, row, &sender, &content) {
                 return Err(Rejection::Conflict(reason));
             }
@@ -57,6 +58,7 @@ impl State {
             tally.messages_out += u64::from(is_outbound);
         });
         if matches!(sender, MessageSender::Agent(_))
+            && !content.envelope.is_side
             && let Some(since) = row.unanswered_since.take()
             && row.first_response_ms.is_none()
         {
@@ -367,7 +369,8 @@ impl State {
         if status == MessageStatus::Sent {
             // The ids of an e-mail are aliases: ours, and the one that the server gave it.
             let billed = match self.has_level(3) && row.medium() == Medium::Email {
-                true => 1,
+                // One that reached some recipients earlier has been billed.
+                true => u64::from(message.undelivered.is_empty()),
                 false => parts.len().max(1) as u64,
             };
             self.count_conversation(&row, None, |tally| tally.message_parts += billed);

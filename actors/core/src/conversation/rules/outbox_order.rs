@@ -69,6 +69,11 @@ impl State {
     }
 
     fn is_sequenced(&self, row: &ConversationRow, message: &Message) -> bool {
-        self.has_level(3) && row.medium() != Medium::Fax && task_id(message).is_none()
+        // A third party's mail server must not hold up replies to the customer.
+        let is_independent = message.content.envelope.is_side || !message.undelivered.is_empty();
+        self.has_level(3)
+            && !is_independent
+            && row.medium() != Medium::Fax
+            && task_id(message).is_none()
     }
 }

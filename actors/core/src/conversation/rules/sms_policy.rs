@@ -1,6 +1,6 @@
 //! Which SMS may be sent to whom: the length limit, allowed destinations and the DNC list.
 
-use crate::conversation::sms::OPT_OUT_HEADER;
+use crate::conversation::sms::{ANSWER_HEADER, OPT_OUT_HEADER};
 use crate::conversation::{
     ConversationRow, Medium, MessageContent, MessageId, MessageSender, read,
 };
@@ -75,5 +75,6 @@ fn invited_at(rows: &dyn Rows, row: &ConversationRow, sms: &SmsSpec) -> Option<T
     });
     let last = latest.find(|message| message.sender == MessageSender::Customer)?;
     let is_flagged = last.content.headers.contains_key(OPT_OUT_HEADER);
-    (!is_flagged && !sms.is_stop(&last.content.text)).then_some(last.at)
+    let is_answer = last.content.headers.contains_key(ANSWER_HEADER);
+    (!is_flagged && (is_answer || !sms.is_stop(&last.content.text))).then_some(last.at)
 }

@@ -194,6 +194,6 @@ fn imported_thread(
         .filter_map(|id| read::closed_conversation(rows, id.conversation))
         .find(|row| {
             matches!(row.closed(), Some((_, CloseReason::Imported)))
-                && super::intake::has_room_for(row, &new.content)
+                && super::threading::has_room_for(row, &new.content)
         })
 }

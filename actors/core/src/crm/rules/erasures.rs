@@ -411,6 +411,9 @@ impl State {
                     if table == Table::Task {
                         self.reindex_lead(rows, &value, &erased);
                     }
+                    if table == Table::ConversationMessage && self.has_level(3) {
+                        self.erase_message_files(rows, &value, &erased);
+                    }
                     let record = (table == Table::Cdr).then(|| decode_row::<CdrRow>(&erased));
                     self.writer(rows).put_bytes(table, key, erased);
                     if table == Table::ConversationMessage {

@@ -64,7 +64,7 @@ async fn execute(
         Command::Merge { .. } => reader.with_queue_history().find(id)?,
         _ => reader.find(id)?,
     };
-    let (verb, action) = action(reader, command)?;
+    let (verb, action) = action(reader, &row, command)?;
     if matches!(
         action,
         Action::Pending
@@ -85,7 +85,11 @@ async fn execute(
 }
 
 /// The operation, with its name in the audit log.
-fn action(reader: &Reader, command: Command) -> Result<(&'static str, Action), ApiError> {
+fn action(
+    reader: &Reader,
+    row: &ConversationRow,
+    command: Command,
+) -> Result<(&'static str, Action), ApiError> {
     Ok(match command {
         Command::Accept => ("accept", Action::Accept),
         Command::Script { script, answers } => {
@@ -123,7 +127,9 @@ fn action(reader: &Reader, command: Command) -> Result<(&'static str, Action), A
                 note: note.unwrap_or_default(),
             },
         ),
-        Command::Retry { seq } => ("retry", Action::Retry(seq)),
+        Command::Retry { seq, to, replaces } => {
+            ("retry", reader.retry_action(row, seq, to, replaces)?)
+        }
         Command::Dismiss { seq } => ("dismiss", Action::Dismiss(seq)),
     })
 }

@@ -5,8 +5,8 @@ use axum::{Extension, Json};
 use strowger_api as api;
 use strowger_api::ops::MessageQuery;
 use strowger_core::conversation::{
-    AttachmentRow, ConversationAction as Action, ConversationParty, ConversationRow, Medium,
-    MessageContent, MessageSender, OutboundMessage, read,
+    AttachmentRow, ConversationAction as Action, ConversationParty, ConversationRow, MailEnvelope,
+    Medium, MessageContent, MessageSender, OutboundMessage, read,
 };
 use strowger_core::crm::field::is_email;
 use strowger_core::crm::{Case, Customer};
@@ -18,6 +18,7 @@ use strowger_service::conversation;
 use strowger_service::crm::customers::{non_blank, parse_number};
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
+use strowger_service::reader::addressing::parse_email_address;
 use strowger_service::security::principal::Principal;
 use strowger_service::view::conversation as view;
 
@@ -47,33 +48,50 @@ pub async fn send(
     } else {
         MessageSender::Agent(author(&reader))
     };
-    let content = content(&reader, new.text, new.attachments)?;
+    let envelope = reader.reply_envelope(&row, &new)?;
+    let content = content(&reader, new.text, new.attachments, envelope)?;
     let action = Action::Send {
         sender,
         content,
         dedup: dedup(&reader, new.id),
     };
-    Ok(Json(view::message(&reader.reply(&row, action).await?)))
+    Ok(Json(
+        reader.render_message(reader.reply(&row, action).await?),
+    ))
 }
 
 /// An agent's draft is not masked, or the agent would send the masked text.
 type Draft = (Option<Extension<MaskExempt>>, Json<api::ConversationDraft>);
 
-fn draft_view(bearer: &Principal, content: MessageContent) -> Draft {
-    let attachments = content.attachments.iter().map(view::attachment).collect();
+fn draft_view(reader: &Reader, row: &ConversationRow, content: MessageContent) -> Draft {
+    let (envelope, is_agent) = (*content.envelope, reader.agent().is_some());
+    let shown = |typed: Vec<String>| {
+        if is_agent {
+            typed
+        } else {
+            reader.masked_addresses(typed)
+        }
+    };
+    let parent = envelope.parent.map(|id| id.seq);
     (
-        bearer.agent().map(|_| Extension(MaskExempt)),
+        is_agent.then_some(Extension(MaskExempt)),
         Json(api::ConversationDraft {
             text: content.text,
-            attachments,
+            attachments: content.attachments.iter().map(view::attachment).collect(),
+            to: shown(envelope.to),
+            cc: shown(envelope.cc),
+            reply_to: parent.filter(|_| !envelope.is_forward),
+            forward: parent.filter(|_| envelope.is_forward),
+            quote: envelope.is_quoting,
+            defaults: reader.reply_defaults(row, &author(reader)),
         }),
     )
 }
 
 pub async fn draft(reader: Reader, Path(id): Path<String>) -> Result<Draft, ApiError> {
-    let id = reader.find::<ConversationRow>(&id)?.id;
-    let content = reader.row_by_key::<MessageContent>(&id.0.to_be_bytes());
-    Ok(draft_view(&reader, content.unwrap_or_default()))
+    let row = reader.find::<ConversationRow>(&id)?;
+    let content = reader.row_by_key::<MessageContent>(&row.id.0.to_be_bytes());
+    Ok(draft_view(&reader, &row, content.unwrap_or_default()))
 }
 
 pub async fn save_draft(
@@ -83,9 +101,10 @@ pub async fn save_draft(
 ) -> Result<Draft, ApiError> {
     let row = reader.find(&id)?;
     reader.count_change()?;
-    let content = content(&reader, new.text, new.attachments)?;
+    let envelope = reader.draft_envelope(&row, &new)?;
+    let content = content(&reader, new.text, new.attachments, envelope)?;
     reader.act(&row, Action::Draft(content.clone())).await?;
-    Ok(draft_view(&reader, content))
+    Ok(draft_view(&reader, &row, content))
 }
 
 pub async fn start(
@@ -120,15 +139,13 @@ pub async fn start(
                 .ok_or(missing)?,
         );
     }
-    let address = recipient(
-        &site,
+    let (address, envelope) = recipients(
+        &reader,
         account.medium(),
-        new.to.trim(),
+        (&new.to, &new.cc),
         (customer.as_ref(), case.as_ref()),
-    );
-    let address = address
-        .map_err(|what| ApiError::bad_request(what, "give the recipient's address in `to`"))?;
-    let content = content(&reader, new.text, new.attachments)?;
+    )?;
+    let content = content(&reader, new.text, new.attachments, envelope)?;
     if content.is_empty() || new.subject.contains(char::is_control) {
         return Err(ApiError::bad_request(
             "the message is empty, or its subject has control characters",
@@ -149,7 +166,7 @@ pub async fn start(
         case: case.map(|case| case.id),
         campaign: None,
     };
-    Ok(Json(view::message(&reader.send(outbound).await?)))
+    Ok(Json(reader.render_message(reader.send(outbound).await?)))
 }
 
 /// The account with this id and its queue, if it can send and the queue is one of the bearer's.
@@ -172,6 +189,35 @@ fn sending_account(
             usable.iter().map(|(id, _)| id.as_str()),
         )
     })
+}
+
+/// The customer's address, and the envelope of an e-mail with further recipients.
+fn recipients(
+    reader: &Reader,
+    medium: Medium,
+    (to, cc): (&str, &[String]),
+    linked: (Option<&Customer>, Option<&Case>),
+) -> Result<(String, MailEnvelope), ApiError> {
+    let mut listed = to
+        .split(|sign: char| sign == ',' && medium == Medium::Email)
+        .map(str::trim)
+        .filter(|one| !one.is_empty());
+    let site = reader.site()?;
+    let address = recipient(&site, medium, listed.next().unwrap_or_default(), linked)
+        .map_err(|what| ApiError::bad_request(what, "give the recipient's address in `to`"))?;
+    let mut envelope = MailEnvelope {
+        to: listed.map(parse_email_address).collect::<Result<_, _>>()?,
+        cc: cc
+            .iter()
+            .map(|one| parse_email_address(one))
+            .collect::<Result<_, _>>()?,
+        ..MailEnvelope::default()
+    };
+    if envelope != MailEnvelope::default() {
+        reader.require_envelopes(medium)?;
+        envelope.to.insert(0, address.clone());
+    }
+    Ok((address, envelope))
 }
 
 fn recipient(
@@ -217,7 +263,12 @@ fn dedup(bearer: &Principal, id: Option<String>) -> Option<String> {
 }
 
 /// `apply` checks whose attachments they are.
-fn content(reader: &Reader, text: String, ids: Vec<String>) -> Result<MessageContent, ApiError> {
+fn content(
+    reader: &Reader,
+    text: String,
+    ids: Vec<String>,
+    envelope: MailEnvelope,
+) -> Result<MessageContent, ApiError> {
     if ids.len() > ATTACHMENTS {
         return Err(conversation::too_large(format!(
             "{} attachments exceed the limit of {ATTACHMENTS}",
@@ -225,6 +276,7 @@ fn content(reader: &Reader, text: String, ids: Vec<String>) -> Result<MessageCon
         )));
     }
     let mut content = MessageContent::text(text);
+    *content.envelope = envelope;
     for id in ids {
         content
             .attachments

@@ -181,10 +181,7 @@ pub fn agents(state: &State) -> Vec<api::Agent> {
 
 /// An agent's display name, or else that of their extension.
 pub fn agent_name(site: &Site, agent: &AgentId) -> Option<String> {
-    let spec = site.agents.get(agent)?;
-    spec.name
-        .clone()
-        .or_else(|| site.extensions.get(spec.extension.as_ref()?)?.name.clone())
+    site.agent_name(agent)
 }
 
 /// Queues with their live figures.

@@ -1,0 +1,56 @@
+//! Deletes the files of a message that an erasure has redacted.
+
+use crate::conversation::{Attachment, Message, MessageContent, MessageId, keys, read};
+use crate::ports::{Rows, Table};
+use crate::state::{State, decode_row};
+
+impl State {
+    /// Deletes the files that only `before` has, and removes them from forwards and the draft.
+    pub(crate) fn erase_message_files(
+        &mut self,
+        rows: &mut dyn Rows,
+        before: &[u8],
+        after: &[u8],
+    ) -> Option<()> {
+        let (before, after) = (
+            decode_row::<Message>(before)?,
+            decode_row::<Message>(after)?,
+        );
+        let mut row = self.load_conversation(rows, before.id.conversation)?;
+        let is_erased = |file: &Attachment| {
+            let has = |content: &MessageContent| content.files().any(|one| one.id == file.id);
+            has(&before.content) && !has(&after.content)
+        };
+        for file in before.content.files().filter(|file| is_erased(file)) {
+            let Some(stored) = read::attachment(rows, file.id) else {
+                continue;
+            };
+            self.delete_attachment(rows, &stored);
+            let account = self.account_row(&row.tenant, &row.account);
+            for total in [&mut row.attachment_bytes, &mut account.attachment_bytes] {
+                *total = total.saturating_sub(file.bytes);
+            }
+        }
+        if before.content.attachments.iter().any(is_erased) {
+            for seq in before.id.seq + 1..=row.messages {
+                if let Some(mut later) = read::message(rows, MessageId { seq, ..before.id })
+                    && later.content.attachments.iter().any(is_erased)
+                {
+                    later.content.attachments.retain(|file| !is_erased(file));
+                    self.writer(rows).put(
+                        Table::ConversationMessage,
+                        &keys::message_key(later.id),
+                        &later,
+                    );
+                }
+            }
+            if let Some(mut draft) = read::draft(rows, row.id) {
+                draft.attachments.retain(|file| !is_erased(file));
+                self.writer(rows)
+                    .put(Table::ConversationDraft, &row.id.0.to_be_bytes(), &draft);
+            }
+        }
+        self.save_conversation(rows, row);
+        Some(())
+    }
+}
