@@ -3,6 +3,7 @@
 mod bulk;
 mod content;
 mod desktop;
+mod existing;
 mod provider;
 mod recipients;
 mod restore;
@@ -41,6 +42,12 @@ refresh_token_file = "mail.secret"
 pub(super) fn configure(cluster: &Cluster, sections: &str) {
     let (code, out, err) = apply(cluster, sections);
     assert_eq!(code, 0, "{out}{err}");
+    if sections.contains("imap =") {
+        // Mail that arrives before the first connection is imported in another order.
+        eventually(SOON, "the mailbox is connected", || {
+            cluster.any_api().list("/v1/email-imports")?.pop()
+        });
+    }
 }
 
 /// The Message-ID is derived from the first line of `text`.
@@ -114,6 +121,7 @@ fn mail_is_threaded_answered_and_sanitised() {
     replies_to_a_newsletter_stay_apart(&cluster, &provider);
     delivery_failures_are_visible(&cluster, &provider);
     content::broken_mail_blocks_nothing(&cluster, &provider);
+    content::images_and_originals_are_served(&cluster, &provider);
     content::bodies_are_decoded_and_sanitised(&cluster, &provider);
     a_campaign_mails_until_the_recipient_unsubscribes(&cluster, &provider);
     assert_eq!(cluster.panics(), Vec::<Value>::new());
@@ -323,7 +331,7 @@ fn fetching_survives_outages_revoked_tokens_and_failover() {
     let account = ACCOUNT.replace(
         "imaps://127.0.0.1:1993",
         "imap://127.0.0.1:1143?tls=required",
-    );
+    ) + "start_date = 2000-01-01\n";
     configure(&cluster, &format!("{account}{OAUTH}"));
     received(&cluster, "old and unread");
 

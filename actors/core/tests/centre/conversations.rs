@@ -9,6 +9,7 @@ mod recipients;
 mod replies;
 mod routing;
 mod script;
+mod unrouted;
 mod uploads;
 
 use proptest::prelude::*;

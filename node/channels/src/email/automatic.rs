@@ -51,6 +51,7 @@ impl Origin {
             || is("Precedence", &["bulk", "list", "junk"])
             || is("Return-Path", &["<>"])
             || has(&["List-Id", "List-Unsubscribe", "X-Auto-Response-Suppress"])
+            || !address.contains('@')
             || local.contains("noreply")
             || local.contains("donotreply");
         if is_machine {

@@ -311,10 +311,11 @@ impl Imap {
 
     /// Waits for new mail, for at most `limit`.
     pub async fn wait(&mut self, limit: Duration) -> Result<(), String> {
-        if self.has_news || limit.is_zero() {
+        if self.has_news {
             return Ok(());
         }
-        if !self.has_idle {
+        // Some servers announce new mail only after NOOP or IDLE.
+        if !self.has_idle || limit.is_zero() {
             tokio::time::sleep(limit.min(limits::POLL_INTERVAL)).await;
             let tag = self.send("NOOP").await?;
             return self.finish(&tag).await;

@@ -288,7 +288,7 @@ pub(super) async fn set_aside(
         .await
         .unwrap_or_default();
     if from.address.is_empty() {
-        "unknown".clone_into(&mut from.address);
+        parse::UNKNOWN_SENDER.clone_into(&mut from.address);
     }
     let mut message = InboundMessage {
         account: session.id.clone(),

@@ -15,6 +15,8 @@ use super::mime::{self, label};
 use crate::attachment::File;
 use crate::limits;
 
+/// The address of mail without a valid sender.
+pub(super) const UNKNOWN_SENDER: &str = "unknown";
 /// A longer Message-ID would not fit on a header line of a reply.
 const MESSAGE_ID_BYTES: usize = 900;
 /// Room in the text for the notices, which are appended to it before feature level 3.
@@ -37,14 +39,29 @@ pub(super) struct Email {
 /// Parses a message. The error is the reason to set it aside.
 pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
     let (header, encoded) = mime::split(raw)?;
-    let decoded = mime::decode(&header, encoded);
+    let mut decoded = mime::decode(&header, encoded);
     let report = DsnReport::parse(&header, &decoded.files);
     // Some servers send bounces from a bare MAILER-DAEMON.
     let daemon = report.as_ref().map(|_| ConversationParty {
         address: "mailer-daemon".to_owned(),
         ..ConversationParty::default()
     });
-    let from = party(&header).or(daemon).ok_or("no valid sender address")?;
+    let from = match party(&header).or(daemon) {
+        Some(from) => from,
+        None if header.subject().is_none() && header.header_raw("From").is_none() => {
+            return Err("no valid sender address".to_owned());
+        }
+        None => {
+            decoded
+                .notices
+                .push("This e-mail has no valid sender address to reply to.".to_owned());
+            ConversationParty {
+                address: UNKNOWN_SENDER.to_owned(),
+                name: label(header.header_raw("From").unwrap_or_default()),
+                ..ConversationParty::default()
+            }
+        }
+    };
     let thread = thread_keys(&header);
     let (mut content, files) = fit(decoded);
     content.headers = metadata(&header, &thread);

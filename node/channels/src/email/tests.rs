@@ -2,7 +2,8 @@
 
 use strowger_core::conversation::InboundMessage;
 
-use super::parse::parse;
+use super::automatic::Origin;
+use super::parse::{Email, parse};
 
 const HTML: &str = r#"<html><head><title>hidden</title><base href="https://remote.invalid/">
 <style type="text/css">p { background: url(https://remote.invalid/a) }</style><script>alert("<p>")</script></head>
@@ -18,24 +19,148 @@ fn message(rest: &str) -> InboundMessage {
         .message
 }
 
+fn multipart(subtype: &str, parts: &[&str]) -> Email {
+    let raw = format!(
+        "{FROM}Content-Type: multipart/{subtype}; boundary=b\n\n--b\n{}\n--b--\n",
+        parts.join("\n--b\n")
+    );
+    parse(raw.as_bytes()).expect("readable")
+}
+
+fn names(email: &Email) -> Vec<&str> {
+    email.files.iter().map(|file| file.name.as_str()).collect()
+}
+
 #[test]
-fn broken_mail_is_refused_with_the_reason() {
-    let multipart = format!("{FROM}Content-Type: multipart/mixed; boundary=b\n\n");
+fn broken_mail_keeps_its_text_and_says_what_is_missing() {
     let nested: String = (0..50)
         .map(|n| format!("Content-Type: multipart/mixed; boundary={n}\n\n--{n}\n"))
         .collect();
-    for (raw, reason) in [
-        ("not an e-mail".to_owned(), "no valid sender"),
-        (format!("{multipart}text"), "boundary does not occur"),
+    let files = ["Content-Type: application/pdf\n\nx"; 51].join("\n--b\n");
+    let parts = "--b\n\nx\n".repeat(500);
+    for (part, notice) in [
         (
-            format!("{FROM}Content-Transfer-Encoding: base64\n\n???\n"),
+            "Content-Type: multipart/mixed\n\ntext",
+            "boundary is missing",
+        ),
+        (
+            "Content-Type: application/pdf\nContent-Transfer-Encoding: base64\n\n???",
             "invalid base64",
         ),
-        (format!("{multipart}--b\n{nested}"), "20 levels"),
-        (multipart + &"--b\n\nx\n".repeat(500), "200 MIME parts"),
+        (nested.as_str(), "20 levels"),
+        (parts.as_str(), "200 MIME parts"),
+        (files.as_str(), "left out: attachment-51.pdf"),
     ] {
-        let error = parse(raw.as_bytes()).map(drop).expect_err(reason);
-        assert!(error.contains(reason), "{reason}: {error}");
+        let content = multipart("mixed", &["\nhello", part]).message.content;
+        assert!(
+            content.text.starts_with("hello") && content.notices.concat().contains(notice),
+            "{notice}: {content:?}"
+        );
+    }
+    let anonymous = parse(b"From: Anna\n\nhello").expect("readable");
+    assert_eq!(
+        (anonymous.origin, anonymous.message.content.notices.len()),
+        (Origin::Machine, 1)
+    );
+    assert!(parse(b"not an e-mail").is_err());
+}
+
+#[test]
+fn a_footer_after_base64_stays_text() {
+    for footer in ["-- \nScanned.", "Scanned by Gateway", "Scanned"] {
+        let text = message(&format!(
+            "Content-Transfer-Encoding: base64\n\naGVsbG8h\n\n{footer}\n"
+        ))
+        .content
+        .text;
+        assert_eq!(text, format!("hello!\n{footer}"));
+    }
+}
+
+#[test]
+fn embedded_images_become_attachments() {
+    let logo = "Content-Type: image/png; name=logo.png\nContent-ID: <Logo@x>\n\n<svg/>";
+    let mut parts = vec![logo; 60];
+    parts.insert(0, "Content-Type: text/html\n\n<img src='data:image/png;base64,R0lGODlhAQ%3D='> <img src='cid:Logo@x'>");
+    let email = multipart("related", &parts);
+    assert_eq!(
+        email.message.content.text,
+        "[image: attachment-2.png] [image: logo.png]"
+    );
+    let types: Vec<&str> = email
+        .files
+        .iter()
+        .map(|file| file.media_type.as_str())
+        .collect();
+    assert_eq!(types, ["application/octet-stream", "image/gif"]);
+    assert!(email.message.content.notices.is_empty());
+}
+
+#[test]
+fn oversized_html_replaces_its_plain_stub() {
+    let table = format!(
+        "Content-Type: text/html\n\n<table>{}<tr><td>total",
+        "<tr><td>1</td></tr>".repeat(15_000)
+    );
+    let content = multipart("alternative", &["\nPlease view as HTML", &table])
+        .message
+        .content;
+    assert!(content.text.ends_with("total") && content.html.is_none());
+    assert_eq!(content.notices.len(), 1);
+}
+
+#[test]
+fn a_forwarded_message_is_shown_in_place() {
+    let inner = "Content-Type: message/rfc822\n\nFrom: Bob <b@example.org>\nContent-Type: multipart/mixed; boundary=c\n\n\
+        --c\n\nYour invoice\n--c\nContent-Type: application/pdf; name=7.pdf\n\nx\n--c--";
+    let email = multipart("mixed", &["\nSee below", inner]);
+    assert_eq!(
+        email.message.content.text,
+        "See below\n\n---------- Forwarded message ----------\nFrom: Bob <b@example.org>\n\nYour invoice"
+    );
+    assert_eq!(names(&email), ["7.pdf", "attachment-1.eml"]);
+}
+
+#[test]
+fn winmail_is_unpacked_and_kept_only_if_damaged() {
+    let mut tnef = b"\x78\x9f\x3e\x22\0\0".to_vec();
+    let attributes: [(u32, &[u8]); 4] = [
+        (0x6_9002, b""),
+        (0x1_8010, b"A~1\0"),
+        (0x6_800f, b"content"),
+        (
+            0x6_9005,
+            b"\x01\0\0\0\x1f\0\x07\x37\x01\0\0\0\x06\0\0\0\xa2\x8b\x55\x53\0\0\0\0",
+        ),
+    ];
+    for (id, value) in attributes {
+        tnef.push(2);
+        tnef.extend([id, value.len() as u32].map(u32::to_le_bytes).concat());
+        tnef.extend([value, b"\0\0".as_slice()].concat());
+    }
+    let head = format!("{FROM}Content-Type: application/ms-tnef; name=winmail.dat\n\n");
+    let raw = [head.as_bytes(), &tnef].concat();
+    let [whole, cut] = [0, 5].map(|missing| parse(&raw[..raw.len() - missing]).expect("readable"));
+    assert_eq!(names(&whole), ["订单"]);
+    assert_eq!(whole.files[0].bytes, b"content");
+    assert_eq!(names(&cut), ["A~1", "winmail.dat"]);
+}
+
+#[test]
+fn sloppy_encodings_are_repaired() {
+    assert_eq!(message("\n\x1b$BF|K\\\x1b(B").content.text, "日本");
+    for subject in [
+        "=?UTF-8?B?6K6i5Q==?=\n =?utf-8?Q?=8D=95?=",
+        "=?gbk?Q?=B6=A9=B5?= =?gbk?Q?=A5?=",
+    ] {
+        assert_eq!(
+            message(&format!("Subject: Re: {subject} 7\n\nx")).subject,
+            "Re: 订单 7"
+        );
+    }
+    for name in ["a.pdf", "\"a.pdf\""] {
+        let part = format!("Content-Disposition: attachment; filename=\r\n {name}\r\n\r\nx");
+        assert_eq!(names(&multipart("mixed", &[&part])), ["a.pdf"]);
     }
 }
 

@@ -52,7 +52,7 @@ pub fn step(sim: &Sim) {
             return state.has_level(LEVEL).then(|| change_site(world, state))?;
         }
         if !world.calm && world.chance.once_in(250) {
-            return world.customer_writes().map(command);
+            return world.customer_writes(state).map(command);
         }
         if !world.calm && state.has_level(3) && world.chance.once_in(20) {
             // These numbers opted out in calls, which STOP and START must not undo.

@@ -8,6 +8,7 @@ use strowger_core::conversation::{
     MessageId, SendResult,
 };
 use strowger_core::ids::AccountId;
+use strowger_core::state::State;
 
 use super::{MEDIA, account};
 use crate::customers::site;
@@ -42,7 +43,7 @@ impl Providers {
 
 impl World {
     /// A customer writes. A chat message is returned, since the widget posts it to a node; others join the backlog.
-    pub(super) fn customer_writes(&mut self) -> Option<ConversationChange> {
+    pub(super) fn customer_writes(&mut self, state: &State) -> Option<ConversationChange> {
         let (customer, medium) = (self.any_customer(), *self.chance.pick(&MEDIA)?);
         let text = self.providers.text(customer);
         let mut inbound = InboundMessage {
@@ -62,6 +63,14 @@ impl World {
                 .push(format!("thread of {}", site::id(customer)));
             if self.chance.once_in(200) {
                 inbound.routing = InboundRouting::SetAside("malformed MIME".to_owned());
+            } else if state.has_level(3) && self.chance.once_in(200) {
+                inbound.routing = match self.chance.once_in(500) {
+                    true => InboundRouting::Spam,
+                    false => InboundRouting::History {
+                        at: state.meta.now,
+                        is_sent: false,
+                    },
+                };
             }
         }
         self.providers.backlog.push((customer, inbound));

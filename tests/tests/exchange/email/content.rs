@@ -15,32 +15,16 @@ fn attachment(cluster: &Cluster, message: &Value) -> (String, Vec<u8>) {
 }
 
 pub fn broken_mail_blocks_nothing(cluster: &Cluster, provider: &Provider) {
-    let multipart = "From: a@example.org\nContent-Type: multipart/mixed; boundary=b\n\n";
-    let broken = [
-        ("not an e-mail".to_owned(), "no valid sender"),
-        (
-            multipart.to_owned() + &"--b\nContent-Type: image/png\n\nx\n".repeat(51),
-            "51 attachments",
-        ),
-        (
-            mail("a", "", "huge") + &format!("{:76}\n", "").repeat(500_000),
-            "only the header",
-        ),
-    ];
-    for (raw, _) in &broken {
-        provider.deliver(raw);
-    }
-    provider.deliver(mail("a", "", "after the broken ones"));
-    received(cluster, "after the broken ones");
+    provider.deliver("not an e-mail");
+    provider.deliver(mail("a", "", "huge") + &format!("{:76}\n", "").repeat(500_000));
+    let huge = received(cluster, "huge");
+    assert!(
+        huge["notices"].to_string().contains("exceeds 36 MiB") && huge["original"].is_null(),
+        "{huge}"
+    );
     let mut set_aside = messages(cluster);
     set_aside.retain(|message| message["status"] == "set_aside");
-    assert_eq!(set_aside.len(), broken.len(), "{set_aside:?}");
-    for (message, (_, reason)) in set_aside.iter().zip(&broken) {
-        assert!(
-            field(message, "error").contains(reason),
-            "{reason}: {message}"
-        );
-    }
+    assert!(field(&set_aside[0], "error").contains("no valid sender"));
     assert_eq!(
         attachment(cluster, &set_aside[0]),
         ("original.eml".to_owned(), b"not an e-mail".to_vec())
@@ -54,7 +38,32 @@ pub fn broken_mail_blocks_nothing(cluster: &Cluster, provider: &Provider) {
             .iter()
             .filter(|problem| problem["status"] == "set_aside")
             .count(),
-        broken.len()
+        1
+    );
+}
+
+pub fn images_and_originals_are_served(cluster: &Cluster, provider: &Provider) {
+    let html = "pasted\n<img src='data:image/gif;base64,R0lGODlh'><blockquote>earlier</blockquote>";
+    let raw = mail("a", "Content-Type: text/html\n", html).replace('\n', "\r\n");
+    provider.deliver(&raw);
+    let (message, api) = (received(cluster, "pasted"), cluster.any_api());
+    assert_eq!(message["new_text"], "pasted [image: attachment-1.gif]");
+    assert_eq!(message["attachments"][0]["previews"], 1);
+    let [image, original] = [
+        field(&message["attachments"][0], "id"),
+        field(&message, "original"),
+    ]
+    .map(|id| path(&message, &format!("/attachments/{id}")));
+    assert_eq!(
+        api.download(&format!("{image}/preview")).expect("an image"),
+        b"GIF89a"
+    );
+    assert_eq!(api.download(&original).expect("kept"), raw.as_bytes());
+    assert_eq!(
+        api.get(&format!("{original}/preview"))
+            .expect("a response")
+            .status,
+        404
     );
 }
 

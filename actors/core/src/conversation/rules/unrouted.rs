@@ -146,6 +146,7 @@ impl State {
             parts: BTreeMap::new(),
             dismissed: false,
             accepted: Vec::new(),
+            undelivered: Vec::new(),
         };
         self.writer(rows)
             .put(Table::ConversationMessage, &keys::message_key(id), &message);

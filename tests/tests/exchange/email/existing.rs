@@ -1,0 +1,87 @@
+//! Connecting a mailbox that has old mail, with rules and a failover during the import.
+
+use super::*;
+
+const KEYS: &str = r#"auto_reply = "Thank you"
+rules = [{from = "vip@*", priority = 50}]
+"#;
+const OLD_MAILS: usize = 100;
+
+fn import_when(cluster: &Cluster, holds: impl Fn(&Value) -> bool) -> Value {
+    eventually(SOON * 4, "the import proceeds", || {
+        cluster
+            .any_api()
+            .list("/v1/email-imports")?
+            .pop()
+            .filter(&holds)
+    })
+}
+
+#[test]
+#[ignore = "make test-long PART=scenarios"]
+fn old_mail_becomes_history_across_a_failover() {
+    let (mut cluster, provider) = Provider::start();
+    for n in 0..OLD_MAILS {
+        let place = if n % 2 == 0 {
+            "new/NAME"
+        } else {
+            "cur/NAME:2,S"
+        };
+        provider.store(
+            place,
+            mail(
+                &format!("old{}", n % 10),
+                "References: <root@example.org>\n",
+                &format!("old {n}"),
+            ),
+        );
+    }
+    provider.run("touch -d '60 days ago' Maildir/new/* Maildir/cur/*");
+    provider.store("new/NAME.recent", mail("anna", "", "recent"));
+    provider.run("touch -d '2 days ago' Maildir/new/*.recent");
+    provider.store("cur/NAME:2,T", mail("anna", "", "deleted"));
+    provider.deliver(mail("anna", "Date: 1 Jan 2001 00:00 +0000\n", "migrated"));
+
+    configure(&cluster, &format!("{ACCOUNT}{PASSWORD}{KEYS}"));
+    assert_eq!(
+        import_when(&cluster, |one| one["state"] == "done")["skipped"],
+        OLD_MAILS / 2 + 1
+    );
+    received(&cluster, "recent");
+    assert_eq!(messages(&cluster).len(), 1);
+
+    configure(
+        &cluster,
+        &format!("{ACCOUNT}{PASSWORD}{KEYS}import_history = true\n"),
+    );
+    let actors = cluster.command_list(&["actor", "list"]);
+    let actor = actors
+        .iter()
+        .find(|actor| actor["kind"] == "connector")
+        .expect("listed");
+    import_when(&cluster, |one| one["imported"] != 0);
+    cluster.kill(node_number(&actor["node"]).expect("placed"));
+    provider.deliver(mail("pills", "X-Spam-Flag: YES\n", "cheap"));
+    provider.deliver(mail("vip", "", "urgent"));
+    let done = import_when(&cluster, |one| one["state"] == "done");
+    assert_eq!(
+        json!([done["imported"], done["expired"], done["failed"]]),
+        json!([OLD_MAILS, 1, 0])
+    );
+
+    for (text, name, expected) in [
+        ("urgent", "priority", json!(50)),
+        ("cheap", "close_reason", json!("spam")),
+        ("old 0", "close_reason", json!("imported")),
+        ("old 0", "messages", json!(OLD_MAILS / 10)),
+    ] {
+        let conversation = cluster.any_api().get(&path(&received(&cluster, text), ""));
+        assert_eq!(
+            conversation.expect("a response").json[name],
+            expected,
+            "{text}"
+        );
+    }
+    assert_eq!(provider.expect_sent("Thank you")["to"], "vip@example.org");
+    assert_eq!(provider.sent().len(), 1);
+}
