@@ -60,11 +60,15 @@ pub fn measure() -> [f64; 2] {
         delivered += 1;
         let name = format!("Maildir/new/{}.bench", 1_000_000_000 + delivered);
         fs::hard_link(home.join("message"), home.join(name)).expect("a Maildir");
-        eventually(TIMEOUT, "every node has the attachment", || {
-            (1..=3)
-                .all(|node| replicas(node) == delivered)
-                .then_some(())
-        });
+        eventually(
+            TIMEOUT,
+            "every node has the attachment and the original",
+            || {
+                (1..=3)
+                    .all(|node| replicas(node) == 2 * delivered)
+                    .then_some(())
+            },
+        );
     };
     deliver();
     calls::place(calls::count().div_ceil(4));

@@ -63,6 +63,13 @@ impl World {
                 {
                     self.track_merge(reply.message, into);
                 }
+                if !reply.duplicate
+                    && matches!(&**change, Change::Receive(new) if new.routing.is_unrouted())
+                {
+                    self.ledger
+                        .handled
+                        .insert(reply.message.conversation, reply.message.seq);
+                }
                 self.track_message(change, reply.message)
             }
             (Command::Crm { change, .. }, reply) => lead(change, reply),

@@ -82,6 +82,18 @@ fn received(cluster: &Cluster, count: usize, bitmaps: &[Vec<u8>]) -> Vec<String>
             pages::of_pdf(&fs::read(&file).expect("saved")) == bitmaps,
             "{fax}"
         );
+        let last_page = format!(
+            "{}/preview?page={}",
+            fax["pdf"].as_str().expect("a path"),
+            bitmaps.len()
+        );
+        assert!(
+            cluster
+                .any_api()
+                .download(&last_page)
+                .expect("a preview")
+                .starts_with(b"\x89PNG")
+        );
         fax["transport"].as_str().expect("a transport").to_owned()
     };
     let mut transports: Vec<String> = faxes.iter().map(check).collect();

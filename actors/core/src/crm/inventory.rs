@@ -6,6 +6,7 @@ use super::case::case_key;
 use super::erasure::ErasureTableCounts;
 use super::personal_data::{ErasureAction, SubjectScanner};
 use super::{HistorySubject, keys};
+use crate::conversation::Message;
 use crate::conversation::read::anonymous_case;
 use crate::encoding::decode_row;
 use crate::ports::{Row, RowsRead, Table};
@@ -67,6 +68,17 @@ impl SubjectScanner<'_> {
                     true => ErasureAction::Goes,
                     false => self.action_for(rows, table, &key, &value),
                 };
+                if table == Table::ConversationMessage
+                    && matches!(trace, ErasureAction::Becomes(_))
+                    && decode_row::<Message>(&value)
+                        .is_some_and(|row| row.content.original.is_some())
+                {
+                    preview
+                        .erased
+                        .entry(Table::Attachment.name().to_owned())
+                        .or_default()
+                        .deleted += 1;
+                }
                 if trace != ErasureAction::Stays {
                     let counts = preview.erased.entry(table.name().to_owned()).or_default();
                     counts.deleted += u64::from(trace == ErasureAction::Goes);

@@ -138,7 +138,8 @@ fn an_erasure_deletes_the_originals_that_name_the_person() {
         file.id = commit(&mut world, upload).attachment;
         let mut message = inbound(EMAIL, from, text);
         message.content.original = Some(file.clone());
-        receive(&mut world, message);
+        let id = receive(&mut world, message);
+        act(&mut world, id, "", close());
         file.id
     });
     erase_as_previewed(&mut world, "C-1");
