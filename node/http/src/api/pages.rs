@@ -38,6 +38,7 @@ pub(super) static FILES: &[StaticAsset] = files![
     "agent.js"
     "desk/actions.js"
     "desk/agent-history.js"
+    "desk/attachments.js"
     "desk/audio.js"
     "desk/autosave.js"
     "desk/case-draft.js"
@@ -48,6 +49,7 @@ pub(super) static FILES: &[StaticAsset] = files![
     "desk/customers.js"
     "desk/dialog.js"
     "desk/directory.js"
+    "desk/editor.js"
     "desk/faq.js"
     "desk/header.js"
     "desk/history.js"
@@ -56,10 +58,15 @@ pub(super) static FILES: &[StaticAsset] = files![
     "desk/keyboard.js"
     "desk/layout.js"
     "desk/leads.js"
+    "desk/message-log.js"
+    "desk/message.js"
     "desk/notifications.js"
+    "desk/overview.js"
     "desk/phone-lock.js"
     "desk/phone-panel.js"
     "desk/presence.js"
+    "desk/recipients.js"
+    "desk/recovery.js"
     "desk/saved-call.js"
     "desk/screen-pop.js"
     "desk/script.js"
@@ -70,12 +77,16 @@ pub(super) static FILES: &[StaticAsset] = files![
     "desk/softphone.js"
     "desk/stage.js"
     "desk/store.js"
-    "desk/thread.js"
+    "desk/thread-actions.js"
     "desk/thread-details.js"
+    "desk/thread-list.js"
+    "desk/thread-panel.js"
+    "desk/thread.js"
     "desk/timeline.js"
     "desk/tools.js"
     "desk/transcript.js"
     "desk/ui.js"
+    "desk/viewer.js"
     "desk/voicemail.js"
     "desk/wrap-up.js"
     "login.js"
@@ -87,6 +98,7 @@ pub(super) static FILES: &[StaticAsset] = files![
     "zh.js"
     "page.css"
     "agent.css"
+    "inbox.css"
     "portal.html"
     "portal.css"
     "portal.js"
@@ -228,7 +240,7 @@ pub(super) fn content_security_policy(
     }
     format!(
         "default-src 'self'; connect-src {asks}; base-uri 'none'; form-action 'none'; \
-         media-src 'self' blob:; frame-src blob:; \
+         img-src 'self' blob:; media-src 'self' blob:; frame-src blob:; \
          frame-ancestors 'none'; object-src 'none'; require-trusted-types-for 'script'"
     )
 }

@@ -834,3 +834,38 @@ export type SearchPage = {
   cursor: string | null;
   hits: { id: string; at: string; agent: string | null; queue: string | null; channel: string | null; subject: string | null; snippet: string }[];
 };
+
+export type ConversationDraft = {
+  attachments: Array<MessageAttachment>;
+  cc: Array<string>;
+  defaults: ReplyDefaults | null;
+  forward: number | null;
+  quote: boolean;
+  reply_to: number | null;
+  text: string;
+  to: Array<string>;
+};
+
+export type ReplyDefaults = {
+  cc: Array<string>;
+  from: string;
+  signature: string;
+  to: Array<string>;
+};
+
+export type MessageProblem = {
+  account: string;
+  address: string;
+  at: string;
+  error: string | null;
+  interaction: string;
+  seq: number;
+  status: string;
+};
+
+export type ConversationBulkResult = {
+  code: string | null;
+  error: string | null;
+  id: string;
+  state: string | null;
+};

@@ -2,6 +2,7 @@
 
 import { Refused } from '../link.js';
 import { say } from '../say.js';
+import { recover } from './recovery.js';
 import { describe, redraw, refresh, store, warn } from './store.js';
 /** @import { Command } from './types.js' */
 
@@ -87,6 +88,7 @@ export class Autosave {
     if (path ? [400, 413].includes(error.status) : call === store.desk?.call?.id) return;
     unsaved.delete(this.#key);
     sessionStorage.removeItem(this.#key);
+    if (path) recover(this.#key, this.value ?? {});
     warn(say('input_lost', { why: error.message }));
   }
 

@@ -5,12 +5,13 @@ import { say } from '../say.js';
 import { selectedCase } from './cases.js';
 import { openForm } from './dialog.js';
 import { inbox, selectedThread } from './inbox.js';
+import { parseAddresses } from './recipients.js';
 import { isDiallable, remoteNumber } from './stage.js';
 import { redraw, store, warn } from './store.js';
 import { upload } from './thread.js';
 import { Button, Field, Lines, Select, html, joined, withValue } from './ui.js';
 
-/** @typedef {{id: string, account: string, to: string, subject: string, text: string, customer?: string | null, case?: string | null}} Draft */
+/** @typedef {{id: string, account: string, to: string, cc?: string, subject: string, text: string, customer?: string | null, case?: string | null}} Draft */
 /** @typedef {{path: string, channel: string, to: string, status: string, error?: string | null, until: number}} Sent */
 
 const FAX_MB = 10;
@@ -59,7 +60,10 @@ async function submit(draft, files) {
   }
   const attachments = [];
   for (const file of files) attachments.push((await upload('/v1/attachments', file)).id);
-  const body = channel === 'email' ? { ...draft, attachments } : { ...draft, subject: '' };
+  const cc = parseAddresses([draft.cc ?? '']);
+  const body = channel === 'email'
+    ? { ...draft, to: parseAddresses([draft.to]).join(), cc: cc.length ? cc : undefined, attachments }
+    : { ...draft, cc: undefined, subject: '' };
   const { interaction, seq } = await store.link.write('POST', '/v1/interactions', body, true);
   return `/v1/interactions/${interaction}/messages?after=${seq - 1}&limit=1`;
 }
@@ -68,23 +72,29 @@ async function submit(draft, files) {
 export async function compose(preferred) {
   const account = senders().find((one) => channelOf(one) === preferred) ?? senders()[0];
   /** @returns {Draft} */
-  const blank = () => ({ id: newId(), account, subject: '', text: '', ...recipient(channelOf(account)) });
+  const blank = () => ({ id: newId(), account, cc: '', subject: '', text: '', ...recipient(channelOf(account)) });
+  // It has no conversation to be saved with, and must outlast the tab.
+  const key = `compose ${store.desk?.agent}`;
   /** @type {Draft | null} */
-  const saved = JSON.parse(sessionStorage.getItem('compose') ?? 'null');
-  const draft = saved?.text && senders().includes(saved.account) ? saved : blank();
+  const saved = JSON.parse(localStorage.getItem(key) ?? 'null');
+  const draft = saved ?? blank();
+  if (!senders().includes(draft.account)) draft.account = account;
+  const hasInput = () => Boolean(draft.text || draft.subject || draft.cc);
   /** @param {Partial<Draft>} changes */
   const edit = (changes) => {
-    sessionStorage.setItem('compose', JSON.stringify(Object.assign(draft, changes, { id: newId() })));
+    Object.assign(draft, changes, { id: newId() });
+    if (hasInput()) localStorage.setItem(key, JSON.stringify(draft));
+    else localStorage.removeItem(key);
     redraw();
   };
-  const fields = () => [Fields(draft, edit), draft.text && Button(say('discard'), () => edit(blank()), { tone: 'link' })];
+  const fields = () => [Fields(draft, edit), hasInput() && Button(say('discard'), () => edit(blank()), { tone: 'link' })];
   await openForm(say('key_compose'), say('send'), fields, async () => {
     const input = document.getElementById('compose-files');
     const path = await submit(draft, input instanceof HTMLInputElement ? [...input.files ?? []] : []);
     const entry = { path, channel: channelOf(draft.account), to: draft.to, status: 'queued', until: Date.now() + RECEIPT_MS };
     sent = [entry, ...sent].slice(0, SENT_LISTED);
     sessionStorage.setItem('sent', JSON.stringify(sent));
-    sessionStorage.removeItem('compose');
+    localStorage.removeItem(key);
   }, { outlivesCall: true });
 }
 
@@ -99,6 +109,7 @@ function Fields(draft, edit) {
       senders().map((account) => [account, joined(say(`channel_${channelOf(account)}`), account.split(':')[1])]))}
     ${Field('compose-to', say('compose_to'), draft.to, (to) => edit({ to, customer: null, case: null }),
       { inputmode: isEmail ? 'email' : 'tel', required: true, autofocus: true })}
+    ${isEmail && Field('compose-cc', say('mail_cc'), draft.cc ?? '', (cc) => edit({ cc }), { inputmode: 'email' })}
     ${isEmail && Field('compose-subject', say('case_subject'), draft.subject, (subject) => edit({ subject }), { maxlength: 250, required: true })}
     ${!isFax && html`
       <label class="field">

@@ -4,6 +4,7 @@ import { say } from '../say.js';
 import { selectedThread } from './inbox.js';
 import { Search } from './search.js';
 import { focus, store } from './store.js';
+import { collapseTools } from './tools.js';
 import { Button, Empty, Failure, SearchBox, html } from './ui.js';
 /** @import { Faq } from './types.js' */
 
@@ -35,6 +36,7 @@ function insert(entry) {
   const thread = selectedThread();
   if (!entry || !thread?.acceptsReply) return;
   thread.edit({ text: `${thread.reply.text}\n${entry.answer}`.trimStart() });
+  collapseTools();
   count(entry);
   focus('reply');
 }

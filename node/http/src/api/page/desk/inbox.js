@@ -5,22 +5,28 @@ import { say } from '../say.js';
 import { closeDialogOf } from './dialog.js';
 import { guardTyping } from './keyboard.js';
 import { alertAgent } from './notifications.js';
-import { POLL_MS, focus, hasFocus, inform, redraw, store } from './store.js';
-import { Thread } from './thread.js';
-import { Button, Icon, Lines, html, joined } from './ui.js';
-/** @import { Desk, Inbox } from './types.js' */
+import { POLL_MS, inform, redraw, store } from './store.js';
+import { Thread, recoverOrphans } from './thread.js';
+import { collapseTools } from './tools.js';
+import { joined } from './ui.js';
+/** @import { Desk, Inbox, Interaction } from './types.js' */
 
 /** @type {Record<string, string>} */
 export const CHANNEL_ICONS = { chat: 'message-circle', email: 'mail', sms: 'smartphone', connector: 'messages-square', fax: 'printer' };
 
 /** @type {Inbox} */
-export const inbox = { version: '', away: false, accounts: [], interactions: [] };
-/** @type {Map<string, Thread>} */
+export const inbox = { version: '', away: false, accounts: [], interactions: [], owned: [] };
+/** The offered and active conversations. @type {Map<string, Thread>} */
 export const threads = new Map();
+/** The agent's other open conversations, which load when they are selected. @type {Map<string, Thread>} */
+export const owned = new Map();
 let selectedId = sessionStorage.getItem('thread') ?? '';
 
+/** @param {string} id */
+export const findThread = (id) => threads.get(id) ?? owned.get(id);
 /** The conversation in the workspace, unless that shows the call or the agent's cases. */
-export const selectedThread = () => threads.get(selectedId);
+export const selectedThread = () => findThread(selectedId);
+export const hasInbox = () => inbox.accounts.length + threads.size + owned.size > 0;
 export const offeredThread = () => [...threads.values()].find(({ isOffered }) => isOffered);
 export const unreadThreads = () => [...threads.values()].filter(({ isOffered, unread }) => isOffered || unread).length;
 
@@ -28,8 +34,20 @@ export const unreadThreads = () => [...threads.values()].filter(({ isOffered, un
 export function selectThread(id) {
   selectedId = id;
   sessionStorage.setItem('thread', id);
+  selectedThread()?.reload().then(markRead);
+  if (id) collapseTools();
   markRead();
+  focusThread();
+}
+
+function focusThread() {
   redraw();
+  queueMicrotask(() => (document.getElementById('reply') ?? document.getElementById('transcript'))?.focus());
+}
+
+/** Goes on to the next conversation that needs work. @param {Thread} thread */
+export function leaveThread({ row }) {
+  if (selectedId === row.id) selectThread((!store.desk?.call && [...threads.keys()].find((id) => id !== row.id)) || '');
 }
 
 export function selectNextThread() {
@@ -41,58 +59,78 @@ export function selectNextThread() {
 export async function accept(thread) {
   if (!thread) return;
   selectThread(thread.row.id);
-  if ((await thread.command('accept')) && thread === selectedThread()) focus('reply');
+  if ((await thread.command('accept')) && thread === selectedThread()) focusThread();
 }
 
 function markRead() {
   const thread = selectedThread();
-  if (thread?.unread && document.hasFocus()) thread.remember({ seen: thread.messages.length });
+  if (thread?.unread && document.hasFocus()) thread.remember({ seen: thread.lastSeq });
 }
 
 /** A call takes the workspace, but never in the middle of a text. @param {Desk} desk @param {Desk | null} previous */
 export function yieldToCall({ call }, previous) {
   const hasChanged = call && previous && (call.id !== previous.call?.id || call.state !== previous.call.state);
-  if (hasChanged && !hasFocus('reply') && !hasFocus('thread-note')) selectThread('');
+  const field = document.activeElement;
+  const isWriting = field instanceof HTMLTextAreaElement && field.value && field.closest('main.thread');
+  if (hasChanged && !isWriting) selectThread('');
 }
 
 /** Follows the inbox for as long as the page is open. */
 export async function followInbox() {
   window.addEventListener('focus', markRead);
+  window.addEventListener('beforeunload', (event) => {
+    const isUnsaved = [...threads.values(), ...owned.values()].some(({ draft, local, uploads }) => draft.isDirty || local.outbox.length || uploads);
+    if (isUnsaved) event.preventDefault();
+  });
+  setInterval(() => selectedThread()?.error && selectedThread()?.load(), POLL_MS);
   for (;;) {
     const agent = store.desk?.agent;
     // A long poll occupies a connection, which a voice-only agent does not need.
-    const waits = inbox.accounts.length + threads.size > 0;
-    const path = `/v1/agents/${encodeURIComponent(agent ?? '')}/inbox${waits ? `?after=${inbox.version}` : ''}`;
+    const path = `/v1/agents/${encodeURIComponent(agent ?? '')}/inbox${hasInbox() ? `?after=${inbox.version}` : ''}`;
     // The desk's own request reports outages and an expired session.
     const current = agent && (await store.link.poll(path).catch(() => null));
     if (current) update(current);
-    if (!current || !(inbox.accounts.length + threads.size)) await sleep(POLL_MS);
+    if (!current || !hasInbox()) await sleep(POLL_MS);
   }
 }
 
 /** @param {Inbox} current */
 function update(current) {
-  const wasEmpty = !threads.size;
+  const [known, active] = [new Map([...threads, ...owned]), new Set(threads.keys())];
+  const [isFirst, wasShown] = [!inbox.version, Boolean(selectedThread())];
   Object.assign(inbox, current);
   redraw();
-  for (const [id, thread] of threads) {
-    if (!current.interactions.some((row) => row.id === id)) remove(thread);
+  fill(threads, current.interactions, known);
+  fill(owned, current.owned ?? [], known);
+  if (isFirst) recoverOrphans(new Map([...threads, ...owned]));
+  for (const [id, thread] of known) {
+    if (!findThread(id)) remove(thread);
   }
-  for (const row of current.interactions) {
-    const thread = threads.get(row.id) ?? new Thread(row);
-    const { unread } = thread;
+  // The conversation on screen loads first.
+  for (const thread of new Set([selectedThread(), ...threads.values()])) {
+    if (!thread) continue;
+    const { unread, row: { id } } = thread;
+    if (threads.has(id) && !active.has(id)) announce(thread);
+    thread.load().then(() => {
+      markRead();
+      if (thread.unread > unread && threads.has(id)) announce(thread);
+    });
+  }
+  if (wasShown || store.desk?.call || document.activeElement?.matches('input, textarea')) return;
+  if (selectedThread()) focusThread();
+  else if (threads.size && ![...active].some((id) => threads.has(id))) selectThread(current.interactions[0].id);
+}
+
+/** @param {Map<string, Thread>} list @param {Interaction[]} rows @param {Map<string, Thread>} known */
+function fill(list, rows, known) {
+  list.clear();
+  for (const row of rows) {
+    const thread = known.get(row.id) ?? new Thread(row);
     // A conversation that was transferred to a queue can return to the same agent at once.
     if (row.revision > thread.row.revision && row.state !== thread.row.state) thread.isReleasing = false;
     if (row.revision >= thread.row.revision) thread.row = row;
-    if (!threads.has(row.id)) announce(thread);
-    threads.set(row.id, thread);
-    thread.load().then(() => {
-      markRead();
-      if (thread.unread > unread) announce(thread);
-    });
+    list.set(row.id, thread);
   }
-  const isBusy = store.desk?.call || document.activeElement?.matches('input, textarea');
-  if (wasEmpty && threads.size && !isBusy && !selectedThread()) selectThread(current.interactions[0].id);
 }
 
 /** @param {Thread} thread */
@@ -100,24 +138,11 @@ const announce = ({ row, name }) => alertAgent(row.id, say(`channel_${row.channe
 
 /** @param {Thread} thread */
 function remove(thread) {
-  const wasSelected = thread === selectedThread();
-  threads.delete(thread.row.id);
   thread.dispose();
   closeDialogOf(thread);
-  if (thread.isReleasing) {
-    if (wasSelected && !store.desk?.call) selectNextThread();
-    return;
-  }
+  if (thread.isReleasing) return leaveThread(thread);
   inform(say('thread_gone', { name: thread.name }));
-  if (wasSelected) guardTyping(false);
+  if (thread.row.id !== selectedId) return;
+  guardTyping(false);
+  selectThread('');
 }
-
-export const ThreadList = () => [...threads].map(([id, thread]) => html`
-  <div key=${id} class="thread-item ${thread.isOffered ? 'offered' : ''}">
-    <button class="item" aria-current=${id === selectedId} onClick=${() => selectThread(id)}>
-      ${Icon(CHANNEL_ICONS[thread.row.channel])}
-      ${Lines(thread.name, joined(say(`channel_${thread.row.channel}`), thread.row.subject || thread.messages.at(-1)?.text.slice(0, 60)))}
-      ${thread.unread > 0 && html`<b class="chip client" title=${say('unread')}>${thread.unread}</b>`}
-    </button>
-    ${thread.isOffered && Button(say('accept'), () => accept(thread), { tone: 'go', key: thread === offeredThread() ? 'A' : undefined })}
-  </div>`);

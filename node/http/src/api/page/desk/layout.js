@@ -8,7 +8,7 @@ import { SentList } from './compose.js';
 import { conversations, selected } from './conversations.js';
 import { Dialog } from './dialog.js';
 import { Header } from './header.js';
-import { ThreadList, selectThread, selectedThread, threads } from './inbox.js';
+import { owned, selectThread, selectedThread, threads } from './inbox.js';
 import { KeyFieldQuestion } from './key-field.js';
 import { DueLeads, Lead } from './leads.js';
 import { NotificationsButton } from './notifications.js';
@@ -18,8 +18,9 @@ import { Script } from './script.js';
 import { partyName, stageName, stageOf } from './stage.js';
 import { store } from './store.js';
 import { ThreadDetails } from './thread-details.js';
+import { OverviewButton, OwnedList, ThreadList } from './thread-list.js';
+import { ThreadPanel } from './thread-panel.js';
 import { Tools } from './tools.js';
-import { Transcript } from './transcript.js';
 import { Avatar, Facts, Icon, Lines, Panel, html, joined } from './ui.js';
 import { Note, Outcomes } from './wrap-up.js';
 /** @import { Conversation } from './conversations.js' */
@@ -34,16 +35,17 @@ export function App() {
 const Inbox = (desk) => html`
   <aside class="inbox" tabindex="0" aria-label=${say('conversations')}>
     <section>
-      <h2>${say('conversations')}</h2>
+      <div class="panel-head"><h2>${say('conversations')}</h2>${OverviewButton()}</div>
       ${[...conversations.values()].map((conversation) => html`
         <button key=${conversation.call.id} class="item" aria-current=${!selectedThread()} onClick=${() => selectThread('')}>
           ${Icon('phone')}${Lines(partyName(desk), stageName(desk))}
         </button>`)}
-      ${ThreadList()}
-      ${!conversations.size && (threads.size
+      ${ThreadList(desk)}
+      ${!conversations.size && (threads.size + owned.size
         ? html`<button class="item" aria-current=${!selectedThread()} onClick=${() => selectThread('')}>${Icon('clipboard-list')}${say('due_cases')}</button>`
         : html`<p class="item vacant">${say('no_conversations')}</p>`)}
       ${Buttons(desk, 'compose')}
+      ${OwnedList(desk)}
     </section>
     ${SentList()}
     <section id="queues">
@@ -73,7 +75,7 @@ function Workspace(desk) {
   if (thread) {
     return html`
       <main key=${thread.row.id} class="thread">
-        <div class="column">${Transcript(desk, thread)}</div>
+        ${ThreadPanel(desk, thread)}
         <div class="column" tabindex="0" role="group" aria-label=${say('context')}>${ThreadDetails(desk, thread)}</div>
       </main>`;
   }

@@ -4,38 +4,15 @@ import { newId } from '../link.js';
 import { clock, say } from '../say.js';
 import { CustomFields, caseName } from './case-draft.js';
 import { compose, senders } from './compose.js';
-import { choose, confirm, openDialog, openForm } from './dialog.js';
-import { Entry } from './directory.js';
+import { choose, openForm } from './dialog.js';
 import { CRM_WINDOW, CustomerPanels } from './screen-pop.js';
-import { attempt, redraw, store } from './store.js';
+import { ThreadScript } from './script.js';
+import { redraw, store } from './store.js';
+import { closeThread, transfer } from './thread-actions.js';
 import { openTab } from './tools.js';
-import { Avatar, Button, Empty, Field, Icon, Panel, SearchBox, Select, html, joined, submitting, withValue } from './ui.js';
+import { Avatar, Button, Field, Icon, Panel, Select, html, joined, submitting, withValue } from './ui.js';
 /** @import { Thread } from './thread.js' */
-/** @import { Case, CaseKind, Desk, Destination } from './types.js' */
-
-/** @param {Thread} thread */
-async function transfer(thread) {
-  if (!(await attempt(() => thread.reloadContext()))) return;
-  let filter = '';
-  /** @param {string} text */
-  const type = (text) => {
-    filter = text;
-    redraw();
-  };
-  /** @type {Destination | null} */
-  const target = await openDialog(say('transfer_title'), (close) => {
-    const matches = thread.context?.targets.filter(({ name, to }) => `${name} ${to}`.toLowerCase().includes(filter.toLowerCase()));
-    return html`
-      ${SearchBox('destination', say('search'), filter, type, { autofocus: true })}
-      <div id="destinations">
-        ${matches?.map((entry) => html`<button class="item" value=${entry.to} onClick=${() => close(entry)}>${Entry(entry)}</button>`)}
-      </div>
-      ${!matches?.length && Empty('book-user', say('nothing_found'))}`;
-  }, { owner: thread });
-  if (!target) return;
-  await thread.sendNote();
-  await thread.release('transfer', { [target.kind]: target.to });
-}
+/** @import { Case, CaseKind, Desk } from './types.js' */
 
 /** @param {Thread} thread */
 async function linkCase(thread) {
@@ -67,18 +44,13 @@ function createCase(thread, kind) {
 }
 
 /** @param {Thread} thread */
-async function close(thread) {
-  const { reply, local } = thread;
-  const hasDraft = thread.acceptsReply && (reply.text.trim() || reply.attachments.length);
-  if (hasDraft && !(await confirm(say('unsent_draft'), say('close_thread')))) return;
-  await thread.release('close', { outcome: local.outcome || null, note: local.note });
-}
-
-/** @param {Thread} thread */
 function WrapUp(thread) {
   const { local, context } = thread;
   const outcomes = context?.outcomes ?? [];
+  // A colleague's handover note may be far below the top of a long e-mail.
+  const handover = thread.messages.filter(({ sender, author }) => sender === 'note' && author !== store.desk?.agent).at(-1);
   return Panel('thread-wrap-up', say('work'), html`
+    ${handover && html`<p id="handover" class="callout note small prose">${joined(handover.author_name ?? handover.author, handover.text.slice(0, 500))}</p>`}
     <textarea id="thread-note" rows="2" maxlength="500" aria-label=${say('internal_note')} placeholder=${say('internal_note')}
       value=${local.note} onInput=${withValue((note) => thread.remember({ note }))} />
     <p class="row">
@@ -87,7 +59,7 @@ function WrapUp(thread) {
       ${Button(say('key_transfer'), () => transfer(thread), { id: 'thread-transfer' })}
     </p>
     ${context?.case && html`<p class="inline">${Icon('clipboard-list')}${caseName(context.case)}</p>`}
-    <form class="stack" onSubmit=${submitting(() => close(thread))}>
+    <form class="stack" onSubmit=${submitting(() => closeThread(thread))}>
       ${outcomes.length > 0 && Select('thread-outcome', say('outcome'), local.outcome, (outcome) => thread.remember({ outcome }),
         ['', ...outcomes].map((path) => [path, path.replaceAll('/', ' / ')]), { required: context?.outcome_required })}
       <p><button id="thread-close" class="main">${Icon('check')}${say('close_thread')}</button></p>
@@ -124,6 +96,7 @@ function Identity(thread) {
 /** @param {Desk} desk @param {Thread} thread */
 export const ThreadDetails = (desk, thread) => [
   Identity(thread),
+  ThreadScript(thread),
   !thread.isOffered && WrapUp(thread),
-  thread.context && CustomerPanels({ ...desk, call: null, card: thread.context.card, agent_names: thread.context.agent_names }),
+  thread.context && CustomerPanels({ ...desk, call: null, card: thread.context.card, agent_names: thread.context.agent_names }, thread),
 ];

@@ -1,10 +1,13 @@
-// One chat, e-mail, SMS, messenger or fax conversation: its messages, the agent's draft and the unsent replies.
+// A chat, e-mail, SMS, messenger or fax conversation in the inbox: the agent's draft, unsent replies and commands.
 
 import { Refused, newId, sleep } from '../link.js';
 import { say } from '../say.js';
 import { Autosave } from './autosave.js';
-import { POLL_MS, attempt, describe, redraw, store, warn } from './store.js';
-/** @import { Attachment, Interaction, InteractionContext, Message, Reply } from './types.js' */
+import { MessageLog } from './message-log.js';
+import { parseAddresses, toCustomer } from './recipients.js';
+import { recover } from './recovery.js';
+import { POLL_MS, attempt, redraw, store, warn } from './store.js';
+/** @import { Attachment, Interaction, Message, Reply, ReplyDraft, StoredDraft } from './types.js' */
 
 const ATTACHMENT_MIB = 32;
 
@@ -16,51 +19,58 @@ export async function upload(path, file) {
   return store.link.upload(`${path}?${query}`, file, true);
 }
 
-export class Thread {
-  /** @type {Message[]} */
-  messages = [];
-  /** @type {InteractionContext | null} */
-  context = null;
+/** @returns {ReplyDraft} */
+const blank = () => ({ text: '', attachments: [] });
+/** @param {string[]} texts */
+const joinLines = (...texts) => texts.filter(Boolean).join('\n');
+
+export class Thread extends MessageLog {
   /** What this tab keeps across a reload. `files` has the names of the draft's attachments. */
   local = { seen: 0, note: '', outcome: '', outbox: /** @type {Reply[]} */ ([]), files: /** @type {Record<string, string>} */ ({}) };
+  /** Null unless replies take recipients. @type {StoredDraft['defaults']} */
+  defaults = null;
+  isDraftLoaded = false;
   uploads = 0;
-  error = '';
   /** The agent is closing, declining or transferring it. */
   isReleasing = false;
-  #revision = -1;
   #contextKey = '';
-  #loading = Promise.resolve();
-  #isSending = false;
+  #draftKey = '';
+  /** Input from before the stored draft arrived, which it must not overwrite. */
+  #early = blank();
+  /** @type {Promise<Message | null>} */
+  #sending = Promise.resolve(null);
 
   /** @param {Interaction} row */
   constructor(row) {
-    this.row = row;
-    this.path = `/v1/interactions/${row.id}`;
-    /** @type {Autosave<{text: string, attachments: string[]}>} */
+    super(row);
+    /** @type {Autosave<ReplyDraft>} */
     this.draft = new Autosave({ type: 'draft', path: `${this.path}/draft` });
     Object.assign(this.local, JSON.parse(sessionStorage.getItem(this.path) ?? '{}'));
-    this.#flush();
-  }
-
-  get name() {
-    const { name, channel, address } = this.row;
-    return this.context?.card?.customer?.name || name || (channel === 'chat' ? say('visitor') : address || say('no_number'));
+    for (const reply of this.local.outbox) this.#sendInOrder(reply);
   }
 
   get isOffered() {
-    return this.row.state === 'offered';
+    return this.row.state === 'offered' && this.row.agent === store.desk?.agent;
   }
 
   get acceptsReply() {
     return !this.isOffered && this.row.channel !== 'fax' && !this.row.customer_left;
   }
 
+  /** In a new tab, whatever precedes the last reply counts as read. */
   get unread() {
-    return this.messages.filter(({ seq, sender }) => seq > this.local.seen && sender === 'customer').length;
+    const seen = this.local.seen || (this.messages.filter(({ sender }) => sender === 'agent').at(-1)?.seq ?? 0);
+    return this.messages.filter(({ seq, sender }) => seq > seen && sender === 'customer').length;
   }
 
+  /** The default recipients follow the conversation until the first edit. @returns {ReplyDraft} */
   get reply() {
-    return this.draft.value ?? { text: '', attachments: [] };
+    return { ...(this.defaults && { ...toCustomer(this, true), quote: true }), ...(this.draft.value ?? this.#early) };
+  }
+
+  get hasDraft() {
+    const { text, attachments, forward } = this.reply;
+    return Boolean(text.trim() || attachments.length || forward);
   }
 
   /** @param {Partial<Thread['local']>} changes */
@@ -69,56 +79,63 @@ export class Thread {
     redraw();
   }
 
-  /** @param {Partial<Thread['reply']>} changes */
+  /** @param {Partial<ReplyDraft>} changes */
   edit(changes) {
-    this.draft.edit({ ...this.reply, ...changes });
-  }
-
-  /** Reads whatever has changed. A failure is retried by the next call. */
-  load() {
-    this.#loading = this.#loading
-      .then(() => this.#loadMessages())
-      .then(() => this.#loadContext())
-      .then(() => '', describe)
-      .then((error) => {
-        this.error = error;
-        redraw();
-      });
-    return this.#loading;
-  }
-
-  async #loadMessages() {
-    const { revision, channel, messages: count } = this.row;
-    if (revision === this.#revision) return;
-    const unsettled = this.messages.find(({ status }) => channel !== 'chat' && !['received', 'delivered'].includes(status));
-    let after = unsettled ? unsettled.seq - 1 : this.messages.length;
-    while (after < count) {
-      /** @type {Message[]} */
-      const page = await store.link.search(`${this.path}/messages?after=${after}`);
-      // After a failover, the node may lag behind the one that listed the inbox.
-      if (!page.length) return;
-      this.messages.splice(after, page.length, ...page);
-      after += page.length;
-    }
-    this.#revision = revision;
+    if (this.draft.value) this.draft.edit({ ...this.reply, ...changes });
+    else Object.assign(this.#early, changes);
     redraw();
+  }
+
+  discard() {
+    this.draft.edit(blank());
+    return this.draft.flush();
+  }
+
+  /** Reads whatever has changed, and resolves once the messages are in. A failure is retried by the next call. */
+  load() {
+    const messages = this.loadMessages();
+    this.serialize('context', () => this.#loadContext());
+    this.serialize('draft', () => this.#loadDraft());
+    return messages;
+  }
+
+  /** Also rereads the draft, which another tab may have changed. */
+  reload() {
+    this.#draftKey = '';
+    return this.load();
   }
 
   async #loadContext() {
     const key = [this.row.customer, this.row.case, this.row.state].join();
     if (key === this.#contextKey) return;
     await this.reloadContext();
-    if (this.acceptsReply && !this.draft.value) {
-      /** @type {{text: string, attachments: Attachment[]}} */
-      const { text, attachments } = await store.link.search(`${this.path}/draft`);
-      for (const { id, name } of attachments) this.local.files[id] = name;
-      this.draft.value ??= { text, attachments: attachments.map(({ id }) => id) };
-    }
     this.#contextKey = key;
   }
 
   async reloadContext() {
     this.context = await store.link.search(`${this.path}/desk`);
+    redraw();
+  }
+
+  /** A new message changes the default recipients, and a merge joins two drafts. */
+  async #loadDraft() {
+    const key = [this.row.state, this.row.channel !== 'chat' && this.row.messages].join();
+    if (key === this.#draftKey) return;
+    const [before, isClean] = [this.draft.value, !this.draft.isDirty && !this.local.outbox.length];
+    /** @type {StoredDraft} */
+    const { defaults, text, attachments, ...addressing } = await store.link.search(`${this.path}/draft`);
+    for (const { id, name } of attachments) this.local.files[id] = name;
+    [this.defaults, this.isDraftLoaded, this.#draftKey] = [defaults, true, key];
+    if (isClean && this.draft.value === before) {
+      const isAddressed = defaults && (addressing.to.length || addressing.cc.length || addressing.forward || addressing.reply_to);
+      this.draft.value = { text, attachments: attachments.map(({ id }) => id), ...(isAddressed && addressing) };
+    }
+    const [stored, early] = [this.draft.value ??= blank(), this.#early];
+    this.#early = blank();
+    if (early.text || early.attachments.length) {
+      this.edit({ text: joinLines(stored.text, early.text), attachments: [...stored.attachments, ...early.attachments] });
+    }
+    redraw();
   }
 
   /** @param {File[]} files */
@@ -135,57 +152,75 @@ export class Thread {
     redraw();
   }
 
-  sendReply() {
-    const { text, attachments } = this.reply;
-    if (this.uploads || (!text.trim() && !attachments.length)) return;
+  /** Resolves to the stored message, or to null if there is none. */
+  async sendReply() {
+    const { reply } = this;
+    if (this.uploads || !this.isDraftLoaded || !this.hasDraft) return null;
+    const recipients = reply.to && { to: parseAddresses(reply.to), cc: parseAddresses(reply.cc ?? []) };
+    // The server would default to the customer.
+    if (recipients?.to.length === 0) {
+      warn(say('recipient_missing'));
+      return null;
+    }
     // Storing the reply deletes the draft on the server.
-    this.draft.value = { text: '', attachments: [] };
+    this.draft.value = blank();
     this.draft.markSaved();
-    this.#enqueue({ id: newId(), text, attachments, note: false });
+    return this.#enqueue({ ...reply, ...recipients, ...(reply.forward && { quote: false }), id: newId(), note: false });
   }
 
+  /** False if the note was rejected. */
   async sendNote() {
     const text = this.local.note.trim();
     this.local.note = '';
-    if (text) await this.#enqueue({ id: newId(), text, attachments: [], note: true });
+    return !text || Boolean(await this.#enqueue({ id: newId(), text, attachments: [], note: true }));
   }
 
   /** @param {Reply} reply */
   #enqueue(reply) {
     this.remember({ outbox: [...this.local.outbox, reply] });
-    return this.#flush();
+    return this.#sendInOrder(reply);
   }
 
-  /** Sends the outbox in order. The ids make retries safe. */
-  async #flush() {
-    if (this.#isSending) return;
-    this.#isSending = true;
-    while (this.local.outbox.length) {
-      const [reply] = this.local.outbox;
+  /** @param {Reply} reply */
+  #sendInOrder(reply) {
+    this.#sending = this.#sending.then(async () => {
+      const message = await this.#send(reply);
+      if (message?.seq === this.lastSeq + 1) this.messages.push(message);
+      this.remember({ outbox: this.local.outbox.slice(1) });
+      return message;
+    });
+    return this.#sending;
+  }
+
+  /** The id makes retries safe. @param {Reply} reply @returns {Promise<Message | null>} */
+  async #send(reply) {
+    for (;;) {
       try {
         // A save in flight would otherwise restore the draft.
         await this.draft.flush();
-        /** @type {Message} */
         const message = await store.link.write('POST', `${this.path}/messages`, reply, true);
-        if (message.seq === this.messages.length + 1) this.messages.push(message);
-        if (this.reply.text || this.reply.attachments.length) this.edit({});
+        if (this.hasDraft || this.draft.value?.to) this.edit({});
+        return message;
       } catch (error) {
-        if (!(error instanceof Refused) || error.isTransient) {
-          await sleep(POLL_MS);
-          continue;
+        if (error instanceof Refused && !error.isTransient) {
+          warn(say('reply_failed', { name: this.name, why: error.message }));
+          this.#restore(reply);
+          return null;
         }
-        warn(say('reply_failed', { name: this.name, why: error.message }));
-        this.#restore(reply);
+        await sleep(POLL_MS);
       }
-      this.remember({ outbox: this.local.outbox.slice(1) });
     }
-    this.#isSending = false;
   }
 
-  /** Puts rejected input back into its field. @param {Reply} reply */
-  #restore({ text, attachments, note }) {
-    if (note) this.local.note = `${text}\n${this.local.note}`.trim();
-    else this.edit({ text: `${text}\n${this.reply.text}`.trim(), attachments: [...attachments, ...this.reply.attachments] });
+  /** Puts rejected input back into its field, but never into an e-mail that may have other recipients. @param {Reply} reply */
+  #restore({ id, note, ...rejected }) {
+    const { text, attachments } = this.reply;
+    if (note) this.local.note = joinLines(rejected.text, this.local.note);
+    else if (rejected.to && this.hasDraft) recover(id, rejected);
+    else {
+      this.#early = blank();
+      this.draft.edit({ ...rejected, text: joinLines(rejected.text, text), attachments: [...rejected.attachments, ...attachments] });
+    }
   }
 
   /** True on success. @param {string} type @param {object} fields */
@@ -197,17 +232,36 @@ export class Thread {
     });
   }
 
-  /** Runs a command that takes the conversation out of the inbox. @param {string} type @param {object} fields */
+  /** Runs a command that takes the conversation out of the inbox. True on success. @param {string} type @param {object} fields */
   async release(type, fields = {}) {
-    if (this.isReleasing) return;
-    if (this.local.outbox.length || this.uploads) return warn(say('still_sending'));
+    if (this.isReleasing) return false;
+    if (this.local.outbox.length || this.uploads) {
+      warn(say('still_sending'));
+      return false;
+    }
     this.isReleasing = true;
     await this.draft.flush();
     this.isReleasing = await this.command(type, fields);
+    return this.isReleasing;
   }
 
-  dispose() {
-    this.draft.markSaved();
+  /** Input that can no longer be saved is kept as a recovered draft. */
+  async dispose() {
+    await this.#sending;
+    if (!this.isReleasing) recover(this.path, { text: joinLines(this.#early.text, this.local.note) });
     sessionStorage.removeItem(this.path);
+    await this.draft.flush();
+  }
+}
+
+/** Recovers the input for conversations that left the inbox during a reload. @param {Map<string, Thread>} known */
+export function recoverOrphans(known) {
+  for (const key of Object.keys(sessionStorage)) {
+    const id = /^\/v1\/interactions\/(\w+)$/.exec(key)?.[1];
+    if (!id || known.has(id)) continue;
+    /** @type {Thread['local']} */
+    const { note, outbox } = JSON.parse(sessionStorage.getItem(key) ?? '');
+    recover(key, { text: joinLines(...outbox.map(({ text }) => text), note) });
+    sessionStorage.removeItem(key);
   }
 }

@@ -5,7 +5,7 @@ import { AgentHistoryTab, loadAgentHistory } from './agent-history.js';
 import { CustomersTab, DialButton, clearCustomers } from './customers.js';
 import { DirectoryTab, directory } from './directory.js';
 import { FaqTab, faq } from './faq.js';
-import { threads } from './inbox.js';
+import { selectedThread, threads } from './inbox.js';
 import { focus, redraw } from './store.js';
 import { Icon, html } from './ui.js';
 import { VoicemailTab, stopPlayback, voicemail } from './voicemail.js';
@@ -23,6 +23,8 @@ const TABS = {
 };
 
 let active = 'directory';
+/** It applies only beside a conversation, on a narrow screen. */
+let isCollapsed = true;
 let loadedAt = 0;
 /** The agent's conversations at the last sync. @type {string[]} */
 let threadIds = [];
@@ -30,9 +32,15 @@ let threadIds = [];
 /** @param {string} name @param {string} [field] The element to focus. */
 export function openTab(name, field) {
   active = name;
+  isCollapsed = false;
   stopPlayback();
   load();
   if (field) focus(field);
+  redraw();
+}
+
+export function collapseTools() {
+  isCollapsed = true;
   redraw();
 }
 
@@ -69,11 +77,11 @@ function onArrow({ key }) {
 
 /** @param {Desk} desk */
 export const Tools = (desk) => html`
-  <aside class="tools" aria-label=${say('tools')}>
+  <aside class="tools ${isCollapsed ? 'collapsed' : ''}" aria-label=${say('tools')}>
     <div role="tablist" onKeyDown=${onArrow}>
       ${Object.entries(TABS).map(([name, { icon }]) => html`
         <button id="tab-${name}" role="tab" aria-selected=${name === active} aria-controls="tool"
-          tabindex=${name === active ? 0 : -1} onClick=${() => openTab(name)}>
+          tabindex=${name === active ? 0 : -1} onClick=${() => (name === active && !isCollapsed && selectedThread() ? collapseTools() : openTab(name))}>
           ${Icon(icon)}<span>${say(`tab_${name}`)}</span>
           ${name === 'voicemail' && Boolean(desk.new_voicemail) && html`<b class="badge">${desk.new_voicemail}</b>`}
         </button>`)}

@@ -34,7 +34,14 @@ export type PortalCall = api.PortalCall;
 /** Renders the button that calls a number back. */
 export type DialControl = (number: string | null) => unknown;
 export type SipAccount = api.DeskPhone;
-export type Reply = Pick<api.NewConversationMessage, 'id' | 'text' | 'attachments' | 'note'>;
+export type StoredDraft = api.ConversationDraft;
+export type Addressing = Pick<StoredDraft, 'to' | 'cc' | 'reply_to' | 'forward'>;
+export type ReplyDraft = Pick<api.NewConversationMessage, 'text' | 'attachments'> & Partial<Addressing & { quote: boolean }>;
+export type Reply = ReplyDraft & { id: string; note: boolean };
+export type Problem = api.MessageProblem;
+export type BulkResult = api.ConversationBulkResult;
+/** The buttons in a message. `version` changes whenever they do. */
+export interface MessageControls { version: string; header(message: Message): unknown; failure(message: Message): unknown }
 export type CaseEdits = Partial<api.CaseWish>;
 
 export interface Draft { case: CaseEdits | null; next: Pick<api.NextCall, 'at'> | null }

@@ -42,9 +42,9 @@ export const Button = (label, onClick, { id, icon, key, isBare, tone, pressed } 
     ${icon && Icon(icon)}<span>${label}</span>${Key(key, isBare)}
   </button>`;
 
-/** @param {string} icon @param {string} label @param {() => unknown} onClick */
-export const IconButton = (icon, label, onClick) =>
-  html`<button type="button" class="icon" title=${label} aria-label=${label} onClick=${onClick}>${Icon(icon)}</button>`;
+/** @param {string} icon @param {string} label @param {() => unknown} onClick @param {string} [id] */
+export const IconButton = (icon, label, onClick, id) =>
+  html`<button type="button" id=${id} class="icon" title=${label} aria-label=${label} onClick=${onClick}>${Icon(icon)}</button>`;
 
 /** @param {{text: string, isError: boolean}} notice @param {() => unknown} dismiss */
 export const Notice = ({ text, isError }, dismiss) => html`
