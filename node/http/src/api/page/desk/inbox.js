@@ -3,7 +3,7 @@
 import { sleep } from '../link.js';
 import { say } from '../say.js';
 import { closeDialogOf } from './dialog.js';
-import { guardTyping } from './keyboard.js';
+import { guardTyping, isMidText } from './keyboard.js';
 import { alertAgent } from './notifications.js';
 import { POLL_MS, inform, redraw, store } from './store.js';
 import { Thread, recoverOrphans } from './thread.js';
@@ -116,7 +116,7 @@ function update(current) {
       if (thread.unread > unread && threads.has(id)) announce(thread);
     });
   }
-  if (wasShown || store.desk?.call || document.activeElement?.matches('input, textarea')) return;
+  if (wasShown || store.desk?.call || isMidText() || document.activeElement?.matches('input, textarea')) return;
   if (selectedThread()) focusThread();
   else if (threads.size && ![...active].some((id) => threads.has(id))) selectThread(current.interactions[0].id);
 }

@@ -15,9 +15,14 @@ import { leaveOutcomeGroup, selectOutcome } from './wrap-up.js';
 
 const FIELDS = 'input, textarea, select';
 const CONTROLS = 'button, a, summary, audio';
+const PAUSE_MS = 5000;
 
 /** A text has begun. No pause ends it: only a click, Tab, Esc, a shortcut or submitting its field. */
 let isTyping = false;
+let typedAt = 0;
+
+/** True while moving the focus to a field would put the rest of a text there. */
+export const isMidText = () => isTyping && Date.now() - typedAt < PAUSE_MS;
 
 export function installShortcuts() {
   const options = { capture: true };
@@ -60,6 +65,7 @@ export function guardTyping(isRinging) {
 /** @param {KeyboardEvent} event */
 function onKeyDown(event) {
   const [{ desk }, { key }, shortcut] = [store, event, modifiedKey(event)];
+  typedAt = Date.now();
   if (!desk || event.isComposing) return;
   if (key === 'Tab' || key === 'Escape') isTyping = false;
   if (shortcut && shortcutMode() !== 'off' && !isDialogOpen()) return onShortcut(event, desk, shortcut);
