@@ -124,6 +124,8 @@ pub struct ConversationMessage {
     pub sender: String,
     /// The agent or user who wrote it.
     pub author: Option<String>,
+    /// That agent's current display name; only agents get it.
+    pub author_name: Option<String>,
     /// Plain text.
     pub text: String,
     /// Sanitised HTML.

@@ -110,6 +110,11 @@ impl Reader {
         let mut one = view::conversation::message(&message);
         one.headers.retain(|_, _| self.mask.shows_numbers());
         one.original.take_if(|_| !self.sees_originals());
+        one.author_name = message
+            .sender
+            .author()
+            .filter(|_| self.agent().is_some())
+            .and_then(|id| self.site().ok()?.agent_name(&id.into()));
         one.from_name.take_if(|_| !self.sees_names());
         one
     }

@@ -135,6 +135,7 @@ export type ConversationMessage = {
   at: string;
   attachments: Array<MessageAttachment>;
   author: string | null;
+  author_name: string | null;
   error: string | null;
   headers: Record<string, string>;
   html: string | null;

@@ -88,6 +88,7 @@ pub fn message(row: &Message) -> api::ConversationMessage {
         at: row.at.rfc3339(),
         sender: row.sender.as_str().to_owned(),
         author: text(row.sender.author()),
+        author_name: None,
         text: row.content.text.clone(),
         html: row.content.html.clone(),
         new_text: content::new_text(row),

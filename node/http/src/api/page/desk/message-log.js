@@ -50,7 +50,7 @@ export class MessageLog {
 
   /** @param {string | null} id */
   agentName(id) {
-    return id ? this.context?.agent_names[id] ?? store.desk?.agent_names?.[id] ?? id : '';
+    return id ? this.context?.agent_names[id] ?? this.messages.find(({ author }) => author === id)?.author_name ?? id : '';
   }
 
   /** Runs the loads of one kind in order, and keeps the last one's error. @param {string} kind @param {() => Promise<void>} read */

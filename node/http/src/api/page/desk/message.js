@@ -14,9 +14,9 @@ const HTML_PROLOGUE = `<!doctype html><meta http-equiv="Content-Security-Policy"
 const LINK = /(\bhttps?:\/{2}[!#-&*-;=?-Z_a-z~]{0,2000}[\w/=#-])/;
 
 /** @param {MessageLog} log @param {Message} message */
-export function authorOf(log, { sender, author, third_party: isThirdParty, from, from_name: name }) {
+export function authorOf(log, { sender, author, author_name: authorName, third_party: isThirdParty, from, from_name: name }) {
   if (sender === 'customer') return (isThirdParty && (name || from)) || log.name;
-  return sender === 'automatic' ? say('automatic') : log.agentName(author);
+  return sender === 'automatic' ? say('automatic') : authorName ?? author ?? '';
 }
 
 /** @param {Message} message */
