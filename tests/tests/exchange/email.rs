@@ -1,12 +1,14 @@
 //! The e-mail channel against Dovecot and aiosmtpd.
 
 mod bulk;
+mod complaint;
 mod content;
 mod desktop;
 mod existing;
 mod provider;
 mod recipients;
 mod restore;
+mod triage;
 mod withheld;
 
 use serde_json::{Value, json};
