@@ -46,11 +46,22 @@ let timeZone;
 /** Hours from 0 to 23, in every language. */
 const HOUR = { hour: '2-digit', minute: '2-digit', hourCycle: 'h23' };
 
+/** @type {Map<string, Intl.DateTimeFormat>} */
+const dateFormats = new Map();
+
+/** Creating a formatter is too slow for every render. @param {string} locale @param {object} options */
+function dateFormat(locale, options) {
+  const key = JSON.stringify([locale, options]);
+  const format = dateFormats.get(key) ?? new Intl.DateTimeFormat(locale, options);
+  dateFormats.set(key, format);
+  return format;
+}
+
 /** Shows times by the clock of this zone, if the browser knows it. */
 export function useZone(name) {
   if (!name || name === timeZone) return;
   try {
-    new Intl.DateTimeFormat(language, { timeZone: name });
+    dateFormat(language, { timeZone: name });
     timeZone = name;
   } catch {
     timeZone = undefined;
@@ -59,21 +70,21 @@ export function useZone(name) {
 
 /** A time in milliseconds by the clock of the site, such as 22:57. */
 export function timeOfDay(ms) {
-  return new Intl.DateTimeFormat(language, { ...HOUR, timeZone }).format(new Date(ms));
+  return dateFormat(language, { ...HOUR, timeZone }).format(new Date(ms));
 }
 
 /** True for a time of the present day. */
 export function isToday(text) {
   const time = new Date(text);
   if (Number.isNaN(time.getTime())) return false;
-  const day = new Intl.DateTimeFormat('en', { timeZone, dateStyle: 'short' });
+  const day = dateFormat('en', { timeZone, dateStyle: 'short' });
   return day.format(time) === day.format(new Date());
 }
 
 /** The day of the site so many days after a time in milliseconds, such as 2026-11-24. */
 export function dayAfter(ms, days) {
   const time = new Date(ms + days * 86_400_000);
-  return new Intl.DateTimeFormat('sv-SE', { timeZone, dateStyle: 'short' }).format(time);
+  return dateFormat('sv-SE', { timeZone, dateStyle: 'short' }).format(time);
 }
 
 /** A time to come as people say it: the hour if it is today, else day and hour. Other texts stay as they are. */
@@ -81,7 +92,7 @@ export function appointment(text) {
   const time = new Date(text);
   if (!/T.*Z$/.test(text ?? '') || Number.isNaN(time.getTime())) return text ?? '';
   const format = isToday(text) ? HOUR : { weekday: 'short', day: 'numeric', month: 'short', ...HOUR };
-  const shown = new Intl.DateTimeFormat(language, { ...format, timeZone }).format(time);
+  const shown = dateFormat(language, { ...format, timeZone }).format(time);
   return isToday(text) ? say('today_at', { time: shown }) : shown;
 }
 
@@ -90,7 +101,7 @@ export function dayText(text) {
   if (!/^\d{4}-\d\d-\d\d$/.test(text)) return text;
   // The day has no time zone.
   const format = { day: 'numeric', month: 'short', year: 'numeric', timeZone: 'UTC' };
-  return new Intl.DateTimeFormat(language, format).format(new Date(text));
+  return dateFormat(language, format).format(new Date(text));
 }
 
 /** An amount, a number or a day as people write it. */
@@ -104,6 +115,6 @@ export function moment(text) {
   const time = new Date(text);
   if (Number.isNaN(time.getTime())) return '';
   const format = isToday(text) ? HOUR : { day: 'numeric', month: 'short', year: '2-digit' };
-  const shown = new Intl.DateTimeFormat(language, { ...format, timeZone }).format(time);
+  const shown = dateFormat(language, { ...format, timeZone }).format(time);
   return isToday(text) ? say('today_at', { time: shown }) : shown;
 }
