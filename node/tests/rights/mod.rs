@@ -1,5 +1,7 @@
 //! A customer gets everything that the exchange knows, and is then forgotten.
 
+mod participants;
+
 use std::io::{Cursor, Read};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,0 +1,94 @@
+//! The participants of an e-mail conversation are masked, and each gets only their own data.
+
+use super::*;
+
+const ACCOUNT: &str = "
+[[email]]
+name = 'help'
+queue = 'main'
+address = 'help@shop.example'
+smtp = 'smtp://SERVER'
+
+[privacy]
+supervisor = 'last 4'
+";
+
+async fn ok(bench: &Bench, method: &str, path: &str, body: Value) -> Value {
+    let (status, value, text) = bench.ask(method, path, Some(&body)).await;
+    assert_eq!(status, 200, "{text}");
+    value
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn participants_are_masked_and_exported_apart() {
+    let bench = bench().await;
+    let site = format!(
+        "{SITE}{}",
+        ACCOUNT.replace("SERVER", &bench.address.to_string())
+    );
+    ok(&bench, "POST", "/v1/site", upload(&site, &[], false)).await;
+    let copied = json!(["ben@b.example", "cleo@b.example"]);
+    let mail = json!({"account": "email:help", "to": "anna@a.example", "cc": copied, "text": "your debts"});
+    let first = ok(&bench, "POST", "/v1/interactions", mail).await;
+    let id = text_at(&first, "/interaction");
+    let change = Box::new(ConversationChange::Receive(InboundMessage {
+        account: "email:help".into(),
+        from: ConversationParty {
+            address: "ben@b.example".to_owned(),
+            ..ConversationParty::default()
+        },
+        content: MessageContent::text("in confidence\n> your debts"),
+        conversation: id.parse().ok(),
+        ..InboundMessage::default()
+    }));
+    let tenant = bench.context.tenant();
+    crate::privacy::proposed(&bench, Command::Conversation { tenant, change }).await;
+
+    let token = bench
+        .token(json!({"role": "supervisor", "name": "sue"}))
+        .await;
+    let [messages, draft] =
+        ["messages", "draft"].map(|rest| format!("/v1/interactions/{id}/{rest}"));
+    let reply = |cc: &[&str]| Some(json!({"text": "Hello", "cc": cc}));
+    for (method, path, body, expected) in [
+        ("POST", &messages, reply(&["****@b.example"; 2]), 200),
+        ("POST", &messages, reply(&["****@b.example"]), 400),
+        (
+            "POST",
+            &messages,
+            reply(&["x@c.example\r\nBcc: y@c.example"]),
+            400,
+        ),
+        ("GET", &messages, None, 200),
+        ("GET", &draft, None, 200),
+    ] {
+        let (status, _, text) = bench
+            .ask_as(Some(&token), method, path, body.as_ref())
+            .await;
+        assert!(
+            status == expected && !text.contains("ben@") && !text.contains("anna@a"),
+            "{status} {text}"
+        );
+    }
+    assert_eq!(bench.get(&messages).await[2]["cc"], copied);
+    ok(&bench, "PUT", &draft, json!({"to": ["par"], "forward": 1})).await;
+    let saved = bench.get(&draft).await;
+    assert_eq!(json!([saved["to"], saved["forward"]]), json!([["par"], 1]));
+
+    for (address, own, foreign) in [
+        ("ben@b.example", "in confidence", "your debts"),
+        ("anna@a.example", "your debts", "in confidence"),
+    ] {
+        ok(
+            &bench,
+            "PUT",
+            "/v1/customers/C1",
+            json!({"name": "Berg", "fields": {"email": address}}),
+        )
+        .await;
+        let data = String::from_utf8(part(&mut bench.data(&bench.token).await, "data.json"))
+            .expect("text");
+        assert!(data.contains(own) && !data.contains(foreign), "{data}");
+    }
+    bench.context.stop.cancel();
+}
