@@ -172,7 +172,6 @@ export default {
   phone_elsewhere: 'The softphone is in another tab.',
   phone_here: 'Use here',
   script_insert: 'Insert into reply',
-  still_open: 'Open',
   load_older: 'Load older',
   load_again: 'Retry',
   this_customer: 'This customer only',

@@ -172,7 +172,6 @@ export default {
   phone_elsewhere: '软电话正在另一个标签页中使用。',
   phone_here: '在此使用',
   script_insert: '插入回复',
-  still_open: '未结束',
   load_older: '加载更早记录',
   load_again: '重试',
   this_customer: '仅当前客户',

@@ -6,6 +6,7 @@ import { CallRow, callPages, loadHistory } from './history.js';
 import { selectedThread } from './inbox.js';
 import { Search } from './search.js';
 import { store } from './store.js';
+import { stateOf } from './thread-list.js';
 import { ConversationLink, conversationPages, displayName } from './timeline.js';
 import { Button, Empty, Failure, SearchBox, html, joined } from './ui.js';
 /** @import { Desk, SearchPage } from './types.js' */
@@ -74,7 +75,7 @@ function OwnHistory(desk) {
     ...rows.map((row) => ({
       at: row.started_at,
       item: ConversationLink(row, joined(row.name || (row.channel !== 'chat' && row.address), appointment(row.started_at)),
-        joined(row.queue, row.outcome), row.note),
+        joined(row.queue, row.outcome ?? stateOf(row)), row.note),
     })),
   ].sort((one, other) => other.at.localeCompare(one.at));
   const loadOlder = () => {

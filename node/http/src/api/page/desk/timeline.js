@@ -5,6 +5,7 @@ import { selected } from './conversations.js';
 import { CHANNEL_ICONS } from './inbox.js';
 import { Search } from './search.js';
 import { store } from './store.js';
+import { stateOf } from './thread-list.js';
 import { Button, Failure, Icon, Lines, Panel, html, joined } from './ui.js';
 import { viewConversation } from './viewer.js';
 /** @import { Thread } from './thread.js' */
@@ -23,7 +24,7 @@ export function conversationPages(filter) {
     const newer = (cursor && pages.result?.rows) || [];
     /** @type {Interaction[]} */
     const page = await store.link.search(`/v1/interactions?${filter}&limit=${PAGE}${cursor && `&before=${cursor}`}`);
-    return { rows: [...newer, ...page], next: page[PAGE - 1]?.id };
+    return { rows: [...newer, ...page.filter((row) => !row.merged_into)], next: page[PAGE - 1]?.id };
   });
   return pages;
 }
@@ -59,7 +60,7 @@ export const ConversationLink = ({ id, channel, subject }, ...details) => html`
 
 /** @param {Desk} desk @param {Interaction} row */
 const PastConversation = (desk, row) => ConversationLink(row,
-  joined(moment(row.started_at), displayName(desk, row.agent) ?? row.queue, row.state === 'closed' ? row.outcome : say('still_open')),
+  joined(moment(row.started_at), displayName(desk, row.agent ?? row.owner) ?? row.queue, stateOf(row), row.outcome),
   joined(row.script, row.note));
 
 /** @param {Desk} desk @param {Thread} [thread] */

@@ -5,7 +5,7 @@ import { AgentHistoryTab, loadAgentHistory } from './agent-history.js';
 import { CustomersTab, DialButton, clearCustomers } from './customers.js';
 import { DirectoryTab, directory } from './directory.js';
 import { FaqTab, faq } from './faq.js';
-import { selectedThread, threads } from './inbox.js';
+import { findThread, owned, selectedThread, threads } from './inbox.js';
 import { focus, redraw } from './store.js';
 import { Icon, html } from './ui.js';
 import { VoicemailTab, stopPlayback, voicemail } from './voicemail.js';
@@ -60,10 +60,10 @@ export function syncTools(desk, previous) {
   const mayReorder = !document.hidden && !document.querySelector('#tool .list:hover');
   const isDue = {
     directory: mayReorder && (Date.now() - loadedAt >= PRESENCE_MS || desk.state !== previous?.state),
-    history: (hasCallChanged && previous?.call) || threadIds.some((id) => !threads.has(id)),
+    history: (hasCallChanged && previous?.call) || threadIds.some((id) => !findThread(id)),
     voicemail: desk.new_voicemail !== previous?.new_voicemail,
   }[active];
-  threadIds = [...threads.keys()];
+  threadIds = [...threads.keys(), ...owned.keys()];
   if (isDue || !previous) load();
 }
 
