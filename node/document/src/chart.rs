@@ -99,6 +99,7 @@ pub struct Chart {
     series: Vec<Series>,
     is_percent: bool,
     is_categorical: bool,
+    shows_title: bool,
 }
 
 impl Chart {
@@ -110,6 +111,7 @@ impl Chart {
             series,
             is_percent: false,
             is_categorical: false,
+            shows_title: true,
         }
     }
 
@@ -129,6 +131,14 @@ impl Chart {
         }
     }
 
+    /// Leaves the title to screen readers, for a chart below a heading that repeats it.
+    pub fn without_caption(self) -> Self {
+        Self {
+            shows_title: false,
+            ..self
+        }
+    }
+
     /// The length of the longest label, if they are slanted.
     fn slanted_width(&self) -> Option<f64> {
         let widths = self
@@ -141,7 +151,8 @@ impl Chart {
 
     fn html(&self) -> String {
         let title = escape(&self.title);
-        let mut html = format!("<figure><figcaption><strong>{title}</strong>");
+        let caption = if self.shows_title { title.as_str() } else { "" };
+        let mut html = format!("<figure><figcaption><strong>{caption}</strong>");
         for series in &self.series {
             let border = match series.mark {
                 Mark::Bar | Mark::GroupedBar => "10px solid",

@@ -30,6 +30,9 @@ const COLOURS: [Colour; SERIES_MAX] = [
 /// A longer table below a chart is collapsed.
 const EXPANDED_ROWS_MAX: usize = 25;
 
+/// Further decimals are usually floating-point noise.
+const DECIMALS_MAX: usize = 6;
+
 /// A saved report of the site.
 #[derive(Clone, Copy)]
 pub struct SavedReport<'s> {
@@ -158,12 +161,11 @@ impl SavedReport<'_> {
                 limits::SAVED_ROWS_SHOWN
             ));
         }
-        let heads: Vec<&str> = result.columns.iter().map(String::as_str).collect();
-        let rows = result
-            .rows
-            .iter()
-            .take(rows_max)
-            .map(|row| row.iter().map(text).map(Cell::new).collect());
+        let headings: Vec<String> = result.columns.iter().map(|name| heading(name)).collect();
+        let heads: Vec<&str> = headings.iter().map(String::as_str).collect();
+        let rows = cells(result, rows_max)
+            .into_iter()
+            .map(|row| row.into_iter().map(Cell::new).collect());
         let table = Table {
             text_columns: numeric_columns(result).next().unwrap_or(heads.len()),
             is_collapsed: chart.is_some() && count > EXPANDED_ROWS_MAX,
@@ -194,13 +196,13 @@ impl SavedReport<'_> {
         let labels: Vec<String> = rows().filter_map(|row| row.first()).map(text).collect();
         let series = columns.iter().zip(COLOURS).map(|(&column, colour)| {
             Series::new(
-                &result.columns[column],
+                &heading(&result.columns[column]),
                 mark,
                 colour,
                 rows().map(|row| row.get(column)?.as_f64()),
             )
         });
-        let chart = Chart::new(title, &labels, series.collect());
+        let chart = Chart::new(title, &labels, series.collect()).without_caption();
         let chart = if mark == Mark::Line {
             chart
         } else {
@@ -208,6 +210,56 @@ impl SavedReport<'_> {
         };
         (!labels.is_empty() && !columns.is_empty()).then_some(chart)
     }
+}
+
+/// Turns `average_wait_s` into `Average wait (s)`. A name that is not in snake case stays.
+fn heading(column: &str) -> String {
+    if !column
+        .chars()
+        .all(|letter| matches!(letter, 'a'..='z' | '0'..='9' | '_'))
+    {
+        return column.to_owned();
+    }
+    let words = column
+        .split('_')
+        .enumerate()
+        .map(|(index, word)| match word {
+            "percent" if index > 0 => "%".to_owned(),
+            "s" | "ms" if index > 0 => format!("({word})"),
+            "aht" | "asa" | "csat" | "fcr" | "id" | "nps" => word.to_ascii_uppercase(),
+            _ => word.to_owned(),
+        });
+    let mut heading = words.collect::<Vec<_>>().join(" ");
+    if let Some(first) = heading.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
+    heading
+}
+
+/// The first rows as text. Fractions are padded to their column's precision, so that decimal points line up.
+fn cells(result: &QueryResult, rows_max: usize) -> Vec<Vec<String>> {
+    let rows = || result.rows.iter().take(rows_max);
+    let mut precisions = vec![0_usize; result.columns.len()];
+    for row in rows() {
+        for (precision, value) in precisions.iter_mut().zip(row) {
+            let digits = value
+                .as_f64()
+                .and_then(|number| Some(number.to_string().split_once('.')?.1.len()));
+            *precision = digits.unwrap_or(0).min(DECIMALS_MAX).max(*precision);
+        }
+    }
+    let cell = |value: &Value, precision: usize| match value.as_f64() {
+        Some(number) if value.is_f64() => format!("{number:.precision$}"),
+        _ => text(value),
+    };
+    rows()
+        .map(|row| {
+            row.iter()
+                .zip(&precisions)
+                .map(|(value, precision)| cell(value, *precision))
+                .collect()
+        })
+        .collect()
 }
 
 /// The columns after the first that have a number.
@@ -233,5 +285,29 @@ fn text(value: &Value) -> String {
         Value::Null => NONE.to_owned(),
         Value::String(text) => text.clone(),
         number => number.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_table_has_readable_headings_and_aligned_decimals() {
+        let names = ["average_wait_s", "fcr_percent", "sum(wait_s)"];
+        assert_eq!(
+            names.map(heading),
+            ["Average wait (s)", "FCR %", "sum(wait_s)"]
+        );
+        let result = QueryResult {
+            columns: names.map(str::to_owned).to_vec(),
+            rows: serde_json::from_str(r#"[[105.8, 20.0, "x"], [19.45, 3.0, 7]]"#).expect("JSON"),
+            complete: true,
+            warnings: Vec::new(),
+        };
+        assert_eq!(
+            cells(&result, 9),
+            [["105.80", "20", "x"], ["19.45", "3", "7"]]
+        );
     }
 }

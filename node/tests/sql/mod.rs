@@ -92,7 +92,7 @@ async fn a_failing_report_leaves_the_others_on_the_page() {
     for part in [
         "malformed JSON (SW1155)",
         "<h2>净推荐值",
-        "&lt;b&gt;2026-02-28\nnps: -40",
+        "&lt;b&gt;2026-02-28\nNPS: -40",
         "<h2>private",
     ] {
         assert!(page.contains(part), "{part}");
