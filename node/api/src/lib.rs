@@ -89,9 +89,10 @@ pub use self::cases::{
 pub use self::clock::{ClusterClock, DateConfirmation};
 pub use self::columns::{customer_column, split_values};
 pub use self::conversations::{
-    AgentInbox, ChatPresence, ChatTyping, Conversation, ConversationCommand, ConversationDraft,
-    ConversationMessage, MailboxImport, MessageAttachment, MessageProblem, NewConversation,
-    NewConversationMessage,
+    AgentInbox, ChatPresence, ChatTyping, Conversation, ConversationBulk, ConversationBulkItem,
+    ConversationBulkResult, ConversationCommand, ConversationDraft, ConversationMessage,
+    MailboxImport, MessageAttachment, MessageProblem, NewConversation, NewConversationMessage,
+    ReplyDefaults,
 };
 pub use self::counted::CountedEvent;
 pub use self::customers::{

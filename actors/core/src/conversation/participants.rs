@@ -37,18 +37,26 @@ pub fn recent<'r>(
     rows: &'r dyn RowsRead,
     row: &'r ConversationRow,
 ) -> impl Iterator<Item = Message> + 'r {
-    (1..=row.messages)
+    let load = move |seq: u32| {
+        read::message(
+            rows,
+            MessageId {
+                conversation: row.id,
+                seq,
+            },
+        )
+    };
+    let mut order: Vec<u32> = (1..=row.messages)
         .rev()
         .take(limits::PARTICIPANT_MESSAGES)
-        .filter_map(move |seq| {
-            read::message(
-                rows,
-                MessageId {
-                    conversation: row.id,
-                    seq,
-                },
-            )
-        })
+        .collect();
+    // A merge appends messages that may be older.
+    if !row.merged.is_empty() {
+        order.sort_by_cached_key(|seq| std::cmp::Reverse(load(*seq).map(|message| message.at)));
+    }
+    order
+        .into_iter()
+        .filter_map(load)
         .filter(|message| !matches!(message.sender, MessageSender::Note(_)))
 }
 
