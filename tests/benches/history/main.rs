@@ -9,7 +9,7 @@ mod store;
 mod traffic;
 
 use std::ops::RangeBounds;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::str::FromStr;
 use std::time::{Duration, Instant};
@@ -22,7 +22,7 @@ use crate::people::Subject;
 use crate::requests::{MonthReport, READS};
 
 const SITE: &str = "history.toml";
-const PARTS: [&str; 5] = ["lookups", "report", "feed", "setup", "mail"];
+const PARTS: [&str; 6] = ["prepare", "lookups", "report", "feed", "setup", "mail"];
 /// Requests per median.
 const SAMPLES: u64 = 5;
 const READ_INTERVAL: Duration = Duration::from_millis(100);
@@ -33,6 +33,14 @@ struct Run {
     /// The directory of the baseline's daemon.
     baseline: Option<PathBuf>,
     misses: u32,
+}
+
+struct Store {
+    cdrs: u64,
+    /// The data directory for the baseline.
+    plain: PathBuf,
+    /// The one for this build.
+    backfilled: PathBuf,
 }
 
 fn main() -> ExitCode {
@@ -63,10 +71,22 @@ fn main() -> ExitCode {
     println!("| Measurement | A | B | Result | Target |\n|---|---|---|---|---|");
     if run.parts != "mail" {
         let stores = setting("STORES", programs::repository().join("target/history"));
-        let small_ms = run
-            .has("lookups")
-            .then(|| run.small_store(&store::cached(&stores, small)));
-        run.large_store(&store::cached(&stores, large), large, small_ms.as_deref());
+        let prepare = |cdrs: u64| {
+            let plain = store::cached(&stores, cdrs);
+            let backfilled = Node::backfill(&plain);
+            Store {
+                cdrs,
+                plain,
+                backfilled,
+            }
+        };
+        let (small, large) = (prepare(small), prepare(large));
+        if run.has("lookups") || run.has("report") {
+            run.requests(&small, &large);
+        }
+        if run.has("feed") || run.has("setup") {
+            run.live_calls(&large);
+        }
     }
     if run.has("mail") {
         run.setup_ratio("20 MB e-mails", mail::measure());
@@ -81,37 +101,25 @@ fn main() -> ExitCode {
 }
 
 impl Run {
-    /// The ms of each of [`READS`], and then of an erasure.
-    fn small_store(&mut self, store: &Path) -> Vec<f64> {
-        let old_ms = self
-            .baseline
-            .as_ref()
-            .map(|binaries| scan_ms(&Node::start(binaries, store)));
-        let node = Node::start(&programs::folder(), store);
-        node.wait_backfilled();
-        let mut times = self.reads(&node, "small", old_ms);
-        times.push(erasure_ms(&node));
-        times
-    }
-
-    fn large_store(&mut self, store: &Path, cdrs: u64, small_ms: Option<&[f64]>) {
-        let old = self
-            .baseline
-            .as_ref()
-            .map(|binaries| Node::start(binaries, store));
-        let old_usage = old
-            .as_ref()
-            .filter(|_| self.has("feed"))
-            .map(Node::measure_usage);
-        let old_ms = old.filter(|_| self.has("lookups")).as_ref().map(scan_ms);
-        let node = Node::start(&programs::folder(), store);
-        node.wait_backfilled();
-        if self.has("feed") {
-            self.feed(&node.measure_usage(), old_usage);
-        }
+    /// These nodes get no live calls, whose events GDPR requests would have to scan.
+    fn requests(&mut self, small: &Store, large: &Store) {
+        let old_ms = |store: &Store| {
+            let binaries = self.baseline.as_ref().filter(|_| self.has("lookups"))?;
+            Some(scan_ms(&Node::start(binaries, &store.plain)))
+        };
+        let (old_small, old_large) = (old_ms(small), old_ms(large));
+        let small_ms = self.has("lookups").then(|| {
+            self.lookups(
+                &Node::start_backfilled(&small.backfilled),
+                "small",
+                old_small,
+            )
+        });
+        let node = Node::start_backfilled(&large.backfilled);
         if let Some(small_ms) = small_ms {
-            let large_ms = self.reads(&node, "large", old_ms);
-            for (at, (name, _)) in READS.iter().enumerate() {
+            let large_ms = self.lookups(&node, "large", old_large);
+            let names = READS.iter().map(|(name, _)| *name).chain(["erasure"]);
+            for (at, name) in names.enumerate() {
                 self.growth_ratio(name, [large_ms[at], small_ms[at]]);
             }
         }
@@ -120,53 +128,57 @@ impl Run {
             let times = [requests::html_report, requests::html_aggregates_in_sqlite3]
                 .map(|run| median_ms(|_| run(&node)));
             self.ratio("HTML report / `sqlite3`, ms", times, ..=2.0);
-        }
-        let report = MonthReport::install(&node);
-        if self.has("report") {
+            let report = MonthReport::install(&node);
             let times = [
                 median_ms(|_| drop(MonthReport::run(&node))),
                 median_ms(|_| drop(report.run_in_sqlite3(&node))),
             ];
             self.ratio("Saved report / `sqlite3`, ms", times, ..=2.0);
         }
-        let subjects = (0..Subject::count(cdrs)).map(Subject);
-        if self.has("setup") {
-            calls::place(calls::count().div_ceil(4));
-            for (name, read) in READS {
-                let mut subjects = subjects.clone().cycle();
-                let p99 = calls::p99_beside(READ_INTERVAL, || {
-                    read(&node, subjects.next().expect("endless"))
-                });
-                self.setup_ratio(name, p99);
-            }
-            self.setup_ratio(
-                "HTML report",
-                calls::p99_beside(READ_INTERVAL, || requests::html_report(&node)),
-            );
-            self.setup_ratio(
-                "saved report",
-                calls::p99_beside(READ_INTERVAL, || drop(MonthReport::run(&node))),
-            );
-        }
-        // Erasures come last: they remove subjects, and start a purge ten minutes later.
-        if let Some(small_ms) = small_ms {
-            self.growth_ratio("erasure", [erasure_ms(&node), small_ms[READS.len()]]);
-        }
-        if self.has("setup") {
-            let mut subjects = subjects.skip(SAMPLES as usize);
-            let erase = || {
-                requests::erase(
-                    &node,
-                    subjects.next().expect("a subject is left: lower DURATION"),
-                )
-            };
-            self.setup_ratio("erasure", calls::p99_beside(ERASURE_INTERVAL, erase));
-        }
     }
 
-    /// No two requests are for the same person, whose rows would be cached.
-    fn reads(&mut self, node: &Node, size: &str, old_ms: Option<f64>) -> Vec<f64> {
-        let times: Vec<f64> = (0..)
+    fn live_calls(&mut self, store: &Store) {
+        let baseline = self.baseline.as_ref().filter(|_| self.has("feed"));
+        let old_usage =
+            baseline.map(|binaries| Node::start(binaries, &store.plain).measure_usage());
+        let node = Node::start_backfilled(&store.backfilled);
+        if self.has("feed") {
+            self.feed(&node.measure_usage(), old_usage);
+        }
+        if !self.has("setup") {
+            return;
+        }
+        MonthReport::install(&node);
+        let mut subjects = (0..Subject::count(store.cdrs)).map(Subject);
+        calls::place(calls::count().div_ceil(4));
+        for (name, read) in READS {
+            let mut subjects = subjects.clone().cycle();
+            let p99 = calls::p99_beside(READ_INTERVAL, || {
+                read(&node, subjects.next().expect("endless"))
+            });
+            self.setup_ratio(name, p99);
+        }
+        self.setup_ratio(
+            "HTML report",
+            calls::p99_beside(READ_INTERVAL, || requests::html_report(&node)),
+        );
+        self.setup_ratio(
+            "saved report",
+            calls::p99_beside(READ_INTERVAL, || drop(MonthReport::run(&node))),
+        );
+        // Erasures come last: they remove subjects, and start a purge ten minutes later.
+        let erase = || {
+            requests::erase(
+                &node,
+                subjects.next().expect("a subject is left: lower DURATION"),
+            )
+        };
+        self.setup_ratio("erasure", calls::p99_beside(ERASURE_INTERVAL, erase));
+    }
+
+    /// The ms of each of [`READS`], and then of an erasure. No two reads are for the same person, whose rows would be cached.
+    fn lookups(&mut self, node: &Node, size: &str, old_ms: Option<f64>) -> Vec<f64> {
+        let mut times: Vec<f64> = (0..)
             .zip(READS)
             .map(|(at, (_, read)): (u64, _)| {
                 median_ms(|sample| read(node, Subject(at * SAMPLES + sample)))
@@ -179,6 +191,7 @@ impl Run {
                 50.0..,
             );
         }
+        times.push(erasure_ms(node));
         times
     }
 
@@ -244,7 +257,13 @@ fn scan_ms(node: &Node) -> f64 {
 }
 
 fn erasure_ms(node: &Node) -> f64 {
-    median_ms(|sample| requests::erase(node, Subject(sample)))
+    let sample = |subject: u64| {
+        // Back-to-back erasures would measure the leader's polling interval.
+        std::thread::sleep(ERASURE_INTERVAL);
+        elapsed_ms(|| requests::erase(node, Subject(subject)))
+    };
+    let times: Vec<f64> = (0..SAMPLES).map(sample).collect();
+    quantile(&times, 0.5)
 }
 
 fn median_ms(work: impl Fn(u64)) -> f64 {

@@ -15,6 +15,7 @@ use strowger_tests::{programs, usage};
 use tempfile::TempDir;
 
 use crate::calls;
+use crate::store::backfilled;
 
 /// The longest backfill or request.
 pub const TIMEOUT: Duration = Duration::from_secs(2 * 3_600);
@@ -25,7 +26,8 @@ const FEED_TAIL: Duration = Duration::from_secs(5);
 pub struct Node {
     pub api: Api,
     daemon: Daemon,
-    home: TempDir,
+    home: PathBuf,
+    _copy: Option<TempDir>,
     _network: Network,
 }
 
@@ -39,25 +41,62 @@ pub struct Usage {
 }
 
 impl Node {
-    /// Runs the `strowgerd` in the directory `binaries`.
+    /// Runs the `strowgerd` in the directory `binaries` on a copy of the store.
     pub fn start(binaries: &Path, store: &Path) -> Self {
+        let copy = tempfile::tempdir_in(store.parent().expect("the cache")).expect("writable");
+        copy_store(store, &copy.path().join("data"));
+        Self::run(binaries, copy.path().to_owned(), Some(copy))
+    }
+
+    /// Runs this build on a copy of the result of [`Self::backfill`].
+    pub fn start_backfilled(store: &Path) -> Self {
+        let node = Self::start(&programs::folder(), store);
+        node.wait_backfilled();
+        node
+    }
+
+    /// The cached copy of a store with this build's reporting database. The daemon decides whether to rebuild that.
+    pub fn backfill(store: &Path) -> PathBuf {
+        let home = backfilled(store);
+        if !home.exists() {
+            let copy = tempfile::tempdir_in(store.parent().expect("the cache")).expect("writable");
+            copy_store(store, &copy.path().join("data"));
+            fs::rename(copy.path(), &home).expect("writable");
+        }
+        let (node, began) = (Self::run(&programs::folder(), home, None), Instant::now());
+        node.wait_backfilled();
+        let data = node.data();
+        let (sizes, _) = timed(
+            Command::new("du")
+                .args(["-smc", "store", "reporting"])
+                .current_dir(&data),
+        );
+        let peak_mib = node.daemon.memory_kib("VmHWM").expect("it runs") / 1_024;
+        eprintln!(
+            "backfilled in {:.0?}, peak memory {peak_mib} MiB; on disk, MiB:\n{sizes}",
+            began.elapsed()
+        );
+        node.daemon.end();
+        data
+    }
+
+    fn run(binaries: &Path, home: PathBuf, _copy: Option<TempDir>) -> Self {
         let _network = Network::own();
-        let home = tempfile::tempdir_in(store.parent().expect("the cache")).expect("writable");
-        copy_store(store, &home.path().join("data"));
         let command = Command::new(programs::path_in(binaries, "strowgerd"));
-        let daemon = Daemon::run_by(command, &node_file(home.path(), 1), 1);
-        let token = fs::read_to_string(home.path().join("data/admin.token")).expect("a token");
+        let daemon = Daemon::run_by(command, &node_file(&home, 1), 1);
+        let token = fs::read_to_string(home.join("data/admin.token")).expect("a token");
         let api = Api::with_timeout(daemon.api().base(), token.trim(), TIMEOUT);
         Self {
             api,
             daemon,
             home,
+            _copy,
             _network,
         }
     }
 
     pub fn data(&self) -> PathBuf {
-        self.home.path().join("data")
+        self.home.join("data")
     }
 
     pub fn get(&self, path: &str) -> Value {
@@ -66,7 +105,7 @@ impl Node {
         response.json
     }
 
-    pub fn wait_backfilled(&self) {
+    fn wait_backfilled(&self) {
         let began = Instant::now();
         loop {
             let status = self.get("/v1/reporting");
@@ -79,23 +118,13 @@ impl Node {
             );
             std::thread::sleep(Duration::from_secs(1));
         }
-        let (sizes, _) = timed(
-            Command::new("du")
-                .args(["-smc", "store", "reporting"])
-                .current_dir(self.data()),
-        );
-        let peak_mib = self.daemon.memory_kib("VmHWM").expect("it runs") / 1_024;
-        eprintln!(
-            "backfilled in {:.0?}, peak memory {peak_mib} MiB; on disk, MiB:\n{sizes}",
-            began.elapsed()
-        );
     }
 
     /// Adds sections to the site.
     pub fn configure(&self, sections: &str) {
         let site =
             fs::read_to_string(programs::fixture("sites").join(crate::SITE)).expect("the fixture");
-        let file = self.home.path().join("site.toml");
+        let file = self.home.join("site.toml");
         fs::write(&file, site + sections).expect("writable");
         let mut command = programs::strowger();
         command
@@ -151,8 +180,12 @@ fn copy_store(from: &Path, to: &Path) {
             copy_store(&from, &to);
         } else if from.extension().is_some_and(|extension| extension == "sst") {
             fs::hard_link(from, to).expect("one file system");
-        } else {
-            fs::copy(from, to).expect("writable");
+        } else if from.is_file() {
+            fs::copy(from, &to).expect("writable");
+            // Writeback during a measurement would delay the Raft log.
+            fs::File::open(to)
+                .and_then(|file| file.sync_all())
+                .expect("disk space");
         }
     }
 }

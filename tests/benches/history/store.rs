@@ -31,14 +31,21 @@ pub fn cached(stores: &Path, cdrs: u64) -> PathBuf {
         .metadata()
         .and_then(|file| file.modified());
     if !built.is_ok_and(|at| at.elapsed().is_ok_and(|age| age < CACHED_FOR)) {
-        if data.exists() {
-            std::fs::remove_dir_all(&data).expect("writable");
+        for stale in [&backfilled(&data), &data] {
+            if stale.exists() {
+                std::fs::remove_dir_all(stale).expect("writable");
+            }
         }
         let (site, began) = (compile_site(), Instant::now());
         build(&data, site, cdrs);
         eprintln!("{cdrs} CDRs written in {:.1?}", began.elapsed());
     }
     data
+}
+
+/// The directory of the node that backfills a copy of this store.
+pub fn backfilled(store: &Path) -> PathBuf {
+    store.with_extension("backfilled")
 }
 
 /// Lets a daemon read the site file, which spares this program most of the daemon's crates.
