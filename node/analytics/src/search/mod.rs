@@ -4,6 +4,7 @@
 //! read each candidate from the store and decide there, so scope and masking need no rules here.
 
 mod documents;
+mod event_filter;
 mod lookup;
 mod purge;
 mod store;

@@ -9,9 +9,11 @@ use strowger_core::crm::case::case_key;
 use strowger_core::crm::{DataSubject, keys};
 use strowger_core::ids::{CustomerId, TenantId};
 use strowger_core::ports::{Row, RowsRead, Table};
+use strowger_core::scan::scan_all;
 use strowger_core::state::decode_row;
 use strowger_core::tables::calls::CDR;
 
+use super::event_filter::EventFilter;
 use super::lookup::SearchIndex;
 use super::subjects::{self, TABLES, audit_words, call_link, link};
 use super::terms::{Field, Query};
@@ -22,7 +24,7 @@ const LINKS_AT_ONCE: usize = 100;
 type Candidates = BTreeMap<Table, BTreeSet<Vec<u8>>>;
 
 /// A scan of a whole table returns every row that belongs to the person or mentions them, and few others. All other
-/// reads are unchanged, and so are all scans if the index is unavailable.
+/// reads are unchanged, and so are scans of indexed tables if the index is unavailable.
 pub struct SubjectRows<'a> {
     rows: &'a dyn RowsRead,
     index: SearchIndex<'a>,
@@ -161,6 +163,13 @@ impl RowsRead for SubjectRows<'_> {
     }
 
     fn scan(&self, table: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
+        if table == Table::Event && prefix.is_empty() {
+            let filter = EventFilter::new(self.person);
+            return scan_all(self.rows, table, Vec::new(), after.map(<[u8]>::to_vec))
+                .filter(|(_, event)| filter.may_match(event))
+                .take(limit)
+                .collect();
+        }
         let Some(keys) = prefix.is_empty().then(|| self.candidates(table)).flatten() else {
             return self.rows.scan(table, prefix, after, limit);
         };
