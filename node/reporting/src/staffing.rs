@@ -12,7 +12,7 @@ use strowger_statistics::visibility::Visibility;
 use strowger_statistics::{IntervalSelection, StatsGrouping};
 
 /// Reads the intervals of each subject that `is_wanted` selects. They are read one subject at a time, so that
-/// the query limit does not cap the number of agents.
+/// the query limit does not cap the number of agents. Outcomes are not read.
 pub(crate) fn each_interval(
     context: &NodeContext,
     wanted: &IntervalSelection,
@@ -26,7 +26,7 @@ pub(crate) fn each_interval(
         .into_iter()
         .filter(|source| is_wanted(source.name()))
     {
-        let list = strowger_statistics::intervals(&*rows, vec![source], wanted);
+        let list = strowger_statistics::intervals(&*rows, vec![source.without_outcomes()], wanted);
         list.map_err(|why| why.to_string())?
             .into_iter()
             .for_each(&mut take);

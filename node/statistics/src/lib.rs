@@ -576,6 +576,13 @@ impl StatsSource {
             .is_some_and(|hidden| hidden.hides_quarter(quarter_of(at)))
     }
 
+    /// Skips the outcomes, which cost as many reads as the counters.
+    #[must_use]
+    pub fn without_outcomes(mut self) -> Self {
+        self.outcomes_of.clear();
+        self
+    }
+
     /// The name of its subject.
     pub fn name(&self) -> &str {
         &self.group.name
@@ -737,9 +744,10 @@ pub fn intervals(
             // It has a line even if nothing was counted.
             sums.insert((begin, wanted.to), StatsCounters::default());
         }
+        let bounds_of = cached_bounds(wanted.by, &source.zone);
         let interval = |quarter: TimeMs| match is_whole {
             true => (begin, wanted.to),
-            false => bounds(quarter, wanted.by, &source.zone),
+            false => bounds_of(quarter),
         };
         let mut take = |quarter: TimeMs, tally: &StatsCounters| {
             if quarter >= begin && quarter < wanted.to {
@@ -771,8 +779,7 @@ pub fn intervals(
         }
         for ((from, to), tally) in sums {
             let mut figures = shown(&tally, Waiting::default(), source.group.rule);
-            let ended = ended.remove(&(from, to)).unwrap_or_default();
-            figures.outcomes = outcomes::tree(&ended);
+            figures.outcomes = outcomes::tree(&ended.remove(&(from, to)).unwrap_or_default());
             if let Some(sum) = scores.get(&(from, to)) {
                 (figures.reviews, figures.quality_permille) = (Some(sum.reviews), sum.mean());
             }
@@ -832,6 +839,19 @@ pub fn scan<T: DeserializeOwned>(
                 take(quarter, tally);
             }
         }
+    }
+}
+
+/// [`bounds`] for times in order, with one calendar lookup per day or month.
+fn cached_bounds(by: StatsInterval, zone: &TimeZone) -> impl Fn(TimeMs) -> (TimeMs, TimeMs) {
+    let last = std::cell::Cell::new((TimeMs(0), TimeMs(0)));
+    move |at| {
+        let (from, to) = last.get();
+        // Hours overlap where daylight saving time shifts by 30 minutes.
+        if by == StatsInterval::Hour || !(from..to).contains(&at) {
+            last.set(bounds(at, by, zone));
+        }
+        last.get()
     }
 }
 

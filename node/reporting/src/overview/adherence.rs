@@ -11,6 +11,7 @@ impl Report<'_> {
     pub(super) fn adherence_section(&self) -> Result<Option<Section>, String> {
         let t = translator(self.request.language);
         let mut agents = Planner::new(self.context, &self.request.scope)
+            .map(|planner| planner.scheduled_in(self.request.period))
             .and_then(|planner| planner.adherence(self.request.period))
             .map_err(|refused| refused.0.what)?;
         agents.retain(|one| one.scheduled_ms > 0 && self.has_agent(&one.agent));

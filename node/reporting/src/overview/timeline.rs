@@ -112,7 +112,7 @@ impl Report<'_> {
         let rows = self.context.cluster.rows();
         let list = strowger_statistics::intervals(
             &*rows,
-            vec![source],
+            vec![source.without_outcomes()],
             &self.wanted(StatsGrouping::Queue, by),
         );
         list.map_err(|why| why.to_string())

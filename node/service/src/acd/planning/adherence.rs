@@ -15,6 +15,14 @@ use crate::error::ApiError;
 use crate::view::acd::agent_name;
 
 impl Planner<'_> {
+    /// Narrows the selection to the agents who have a shift in the period.
+    #[must_use]
+    pub fn scheduled_in(mut self, period: Period) -> Self {
+        let schedule = self.schedule(period);
+        self.agents.retain(|id| schedule.contains_key(id));
+        self
+    }
+
     /// The adherence of the selected agents who have a shift in the period, or who work now if it includes now.
     ///
     /// # Errors
