@@ -480,6 +480,7 @@ impl Node {
         });
         context.spawn("heartbeat", liveness::run);
         let side = SideRuntime::strict("office")?;
+        peers.set_background(side.handle().clone());
         let api = begin_office(&context, config, side.handle()).await?;
         Ok(Self {
             cluster,

@@ -38,6 +38,7 @@ pub struct PeerService {
     attachments: Attachments,
     certificates: Certificates,
     daemon: Handle,
+    background: OnceLock<Handle>,
     messages: OnceLock<mpsc::Sender<(NodeNumber, Vec<u8>)>>,
     recordings: OnceLock<Arc<Recordings>>,
     voices: OnceLock<Arc<TtsEngine>>,
@@ -59,6 +60,7 @@ impl PeerService {
             blobs,
             certificates,
             daemon: Handle::current(),
+            background: OnceLock::new(),
             messages: OnceLock::new(),
             recordings: OnceLock::new(),
             voices: OnceLock::new(),
@@ -107,6 +109,11 @@ impl PeerService {
     /// Sets the reporting database of this node. Only the first call counts.
     pub fn set_analytics(&self, analytics: Arc<Analytics>) {
         let _ = self.analytics.set(analytics);
+    }
+
+    /// Moves attachment transfers to this runtime, away from SIP. Only the first call counts.
+    pub fn set_background(&self, runtime: Handle) {
+        let _ = self.background.set(runtime);
     }
 
     /// Sets the actors of this node. Only the first call counts.
@@ -182,7 +189,11 @@ impl PeerService {
 impl PeerHandler for PeerService {
     fn call(&self, from: NodeNumber, _lane: RequestPriority, body: Vec<u8>) -> Answering<'_> {
         let own = self.own.upgrade();
-        let work = self.daemon.spawn(async move {
+        let background = self
+            .background
+            .get()
+            .filter(|_| body.first() == Some(&ATTACHMENTS));
+        let work = background.unwrap_or(&self.daemon).spawn(async move {
             match (own, body.split_first()) {
                 (Some(own), Some((&EDGE, rest))) => own.edge(from, rest).await,
                 (Some(own), Some((&ATTACHMENTS, rest))) => own.attachments.serve(from, rest).await,

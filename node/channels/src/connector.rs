@@ -229,11 +229,11 @@ pub(crate) async fn with_timeout<T>(
     result.map_err(|_| format!("timed out after {} s", limit.as_secs()))?
 }
 
-/// Runs a blocking step. A panic becomes its error.
+/// Runs a blocking step at low priority. A panic becomes its error.
 pub(crate) async fn blocking<T: Send + 'static>(
     step: impl FnOnce() -> Result<T, String> + Send + 'static,
 ) -> Result<T, String> {
-    tokio::task::spawn_blocking(step)
+    tokio::task::spawn_blocking(move || strowger_platform::runtime::at_low_priority(step))
         .await
         .map_err(|_| "internal error; see the node's log")?
 }

@@ -45,6 +45,7 @@ use strowger_core::tables::{self, PersonalData, RowRef};
 use strowger_core::time::TimeMs;
 use strowger_core::transcript::TranscriptRow;
 use strowger_core::voicemail::mailbox::VoicemailRow;
+use strowger_platform::runtime::at_low_priority;
 use strowger_recording::wav::Wav;
 use strowger_service::{NodeContext, view};
 use tokio::runtime::Handle;
@@ -166,8 +167,9 @@ pub fn spawn_export(
             give,
             handle: handle.clone(),
         };
-        let file = Dossier::new(&context, &subject, handle);
-        if let Err(why) = file.write(pipe.clone()) {
+        let written =
+            at_low_priority(|| Dossier::new(&context, &subject, handle).write(pipe.clone()));
+        if let Err(why) = written {
             tracing::warn!(%why, "GDPR export aborted");
             // Without this the reader would take it for complete.
             let _ = pipe.give(Err(why));

@@ -15,6 +15,7 @@ use strowger_core::limits::ERASED_AT_ONCE;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Site;
 use strowger_core::state::command::{Command, CrmChange, Reply};
+use strowger_platform::runtime::at_low_priority;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
 use tokio::time::MissedTickBehavior;
@@ -77,13 +78,10 @@ async fn go_on(context: &NodeContext, next: Next) -> Result<(), String> {
         Next::Search(row, site) => {
             let (rows, analytics) = (context.cluster.rows(), Arc::clone(&context.analytics));
             let searching = tokio::task::spawn_blocking(move || {
-                let (found, next) = search(
-                    &*rows,
-                    SearchIndex::new(&analytics),
-                    &site,
-                    &row,
-                    limits::ERASURE_NOTED,
-                );
+                let (found, next) = at_low_priority(|| {
+                    let index = SearchIndex::new(&analytics);
+                    search(&*rows, index, &site, &row, limits::ERASURE_NOTED)
+                });
                 (row, found, next)
             });
             searching.await.map_err(|why| why.to_string())?

@@ -9,11 +9,19 @@ use std::path::Path;
 /// # Errors
 /// The file cannot be written. An earlier version of it is then unchanged.
 pub fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    write_with(path, |file| file.write_all(bytes))
+}
+
+/// The same with a function that fills the file.
+///
+/// # Errors
+/// As [`write()`].
+pub fn write_with(path: &Path, fill: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<()> {
     let directory = path.parent().ok_or(io::ErrorKind::InvalidInput)?;
     fs::create_dir_all(directory)?;
     let part = path.with_extension("part");
     let written = File::create(&part).and_then(|mut file| {
-        file.write_all(bytes)?;
+        fill(&mut file)?;
         file.sync_all()?;
         fs::rename(&part, path)
     });

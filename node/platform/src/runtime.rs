@@ -69,6 +69,26 @@ impl Drop for SideRuntime {
     }
 }
 
+/// Runs CPU-heavy work on a [`strict`] thread that calls preempt, and passes its panic on. Blocks.
+///
+/// It takes a new thread, because a pooled one could not regain its priority without privileges.
+pub fn at_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    /// Moderate, because the work may briefly hold a lock that calls need.
+    const NICE: i32 = 5;
+    let runtime = Handle::try_current().ok();
+    let result = std::thread::scope(|scope| {
+        let thread = scope.spawn(|| {
+            let _runtime = runtime.as_ref().map(Handle::enter);
+            strict::enable();
+            // A seccomp filter may forbid it.
+            let _ = rustix::process::nice(NICE);
+            work()
+        });
+        thread.join()
+    });
+    result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
 /// The number of threads for sound. Each is woken up to a thousand times a second, so a large machine has no more
 /// than the ports of its addresses can keep busy.
 pub fn media_threads() -> usize {
@@ -93,6 +113,14 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+
+    #[test]
+    fn low_priority_does_not_affect_the_caller() {
+        let nice = || rustix::process::getpriority_process(None).expect("readable");
+        let before = nice();
+        assert_eq!(at_low_priority(nice), (before + 5).min(19));
+        assert_eq!(nice(), before);
+    }
 
     #[test]
     fn tasks_go_on_while_the_side_runtime_is_busy() {

@@ -87,6 +87,9 @@ pub const ATTACHMENT_PIECE_TIMEOUT: Duration = Duration::from_secs(5);
 /// transfer to about 30 MB/s.
 pub const ATTACHMENT_PIECE_PAUSE: Duration = Duration::from_millis(3);
 
+/// An attachment is synced after each chunk of this size, because an fsync of the Raft log queues behind it.
+pub const ATTACHMENT_SYNC_BYTES: usize = 512 << 10;
+
 /// An upload also asks the next voter for a replica after this time, in case one hangs.
 pub const ATTACHMENT_HEDGE_DELAY: Duration = Duration::from_secs(2);
 

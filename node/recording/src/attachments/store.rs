@@ -1,7 +1,7 @@
 //! The attachment files of one node: written atomically, and verified against their row's hash. All methods block.
 
 use std::fs::File;
-use std::io::{self, ErrorKind, Read, Seek, SeekFrom};
+use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 
 use parking_lot::Mutex;
 use strowger_core::cluster::host::DiskStatus;
@@ -32,7 +32,16 @@ impl AttachmentStore {
                 File::open(parent.join("."))?.sync_all()?;
             }
         }
-        durable::write(&path, content)
+        durable::write_with(&path, |file| {
+            for (index, chunk) in content.chunks(limits::ATTACHMENT_SYNC_BYTES).enumerate() {
+                if index > 0 {
+                    file.sync_data()?;
+                    std::thread::sleep(limits::ATTACHMENT_PIECE_PAUSE);
+                }
+                file.write_all(chunk)?;
+            }
+            Ok(())
+        })
     }
 
     /// The content; `None` if it is missing or corrupt.

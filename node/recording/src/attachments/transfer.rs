@@ -10,6 +10,7 @@ use strowger_core::ids::{AttachmentId, NodeId};
 use strowger_core::ports::NodeNumber;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::peer::ATTACHMENTS;
+use strowger_platform::runtime::at_low_priority;
 use strowger_supervisor::blocking;
 use tokio::task::JoinSet;
 
@@ -153,7 +154,7 @@ impl Attachments {
             }
             content.extend_from_slice(&piece);
         }
-        Ok(blocking(move || file.matches(&content).then_some(content)).await)
+        Ok(blocking(move || at_low_priority(|| file.matches(&content)).then_some(content)).await)
     }
 
     pub(super) async fn call(

@@ -6,6 +6,7 @@ use strowger_core::ids::{AttachmentId, BlobId, InteractionId};
 use strowger_core::limits::UPLOAD_BYTES;
 use strowger_core::state::SharedState;
 use strowger_platform::fault::OperatorError;
+use strowger_platform::runtime::at_low_priority;
 
 use super::{Attachments, not_stored};
 
@@ -89,7 +90,7 @@ impl Attachments {
         let id = file.id;
         let written = self.on_disk(move |own| {
             own.write(id, &content)
-                .map(|()| BlobId(*blake3::hash(&content).as_bytes()))
+                .map(|()| BlobId(*at_low_priority(|| blake3::hash(&content)).as_bytes()))
         });
         let hash = written.await.map_err(not_stored)?;
         self.replicate(file.content_file(hash)).await?;

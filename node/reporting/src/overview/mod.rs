@@ -28,6 +28,7 @@ use strowger_core::security::tenure::Tenures;
 use strowger_core::site::Site;
 use strowger_core::time::TimeMs;
 use strowger_document::{Cell, Document};
+use strowger_platform::runtime::at_low_priority;
 use strowger_service::NodeContext;
 use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
 use strowger_service::security::access_scope::AccessScope;
@@ -77,7 +78,7 @@ pub async fn build(context: &Arc<NodeContext>, request: Request) -> Result<Docum
     let context = Arc::clone(context);
     let building = tokio::task::spawn_blocking(move || {
         let _permit = permit;
-        Report::new(&context, request)?.document()
+        at_low_priority(|| Report::new(&context, request)?.document())
     });
     building.await.map_err(|why| why.to_string())?
 }
