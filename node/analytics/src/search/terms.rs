@@ -209,10 +209,9 @@ impl Query {
 
     /// Calls that have one of the listed values for each attribute.
     pub fn call_attributes(conditions: &[(Field, Vec<String>)]) -> Self {
-        let mut parts = Vec::new();
+        let (mut parts, mut covered) = (Vec::new(), Vec::new());
         for (at, (field, values)) in conditions.iter().enumerate() {
-            parts.push(Self::one_of(*field, values));
-            for (other_field, others) in &conditions[..at] {
+            for (other_at, (other_field, others)) in conditions.iter().enumerate().take(at) {
                 let is_paired =
                     field != other_field && PAIRED.contains(field) && PAIRED.contains(other_field);
                 if !is_paired || values.len() * others.len() > PAIRS_MAX {
@@ -230,6 +229,13 @@ impl Query {
                     );
                 }
                 parts.push(Self::any(pairs.into_iter().map(Self::term)));
+                covered.extend([at, other_at]);
+            }
+        }
+        // A pair implies both of its attributes, whose posting lists are far longer.
+        for (at, (field, values)) in conditions.iter().enumerate() {
+            if !covered.contains(&at) {
+                parts.push(Self::one_of(*field, values));
             }
         }
         Self::all(parts)
