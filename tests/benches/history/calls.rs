@@ -6,12 +6,14 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
 use strowger_tests::agent_calls::quantile;
+use strowger_tests::poll::eventually;
 use strowger_tests::sipp::Sipp;
 
 use crate::{people, setting};
 
 /// Idle and loaded windows alternate this often, because a machine's speed drifts.
 const ROUNDS: u32 = 4;
+const AGENT_PORT: u16 = 6060;
 
 /// A failed call fails the run only at its end, so that the other figures are not lost.
 static FAILED: AtomicU64 = AtomicU64::new(0);
@@ -32,12 +34,19 @@ fn rate() -> u32 {
 /// Places calls, and returns the ms from each INVITE to its 200.
 pub fn place(calls: u32) -> Vec<f64> {
     let timeout = Duration::from_secs(u64::from(60 + calls / rate()));
-    let agents = Sipp::new("answer", ([127, 0, 0, 60], 6060).into());
+    let agents = Sipp::new("answer", ([127, 0, 0, 60], AGENT_PORT).into());
     let _agents = agents
         .pause(Duration::from_millis(200))
         .calls(2 * calls, 10)
         .timeout(timeout)
         .start();
+    // An INVITE that arrives before SIPp listens would be retransmitted, and decide the p99.
+    eventually(timeout, "the agents listen", || {
+        let sockets = std::fs::read_to_string("/proc/thread-self/net/udp").ok()?;
+        sockets
+            .contains(&format!(":{AGENT_PORT:04X} "))
+            .then_some(())
+    });
     let callers = Sipp::new("call", ([127, 0, 0, 50], 5070).into())
         .to(([127, 0, 0, 1], 5060).into(), "4001")
         .rows((0..calls).map(|n| format!("{};0", people::number(people::draw(n, 100_000)))));
