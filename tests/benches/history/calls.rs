@@ -49,7 +49,12 @@ pub fn place(calls: u32) -> Vec<f64> {
     });
     let callers = Sipp::new("call", ([127, 0, 0, 50], 5070).into())
         .to(([127, 0, 0, 1], 5060).into(), "4001")
-        .rows((0..calls).map(|n| format!("{};0", people::number(people::draw(n, 100_000)))));
+        .rows((0..calls).map(|n| {
+            format!(
+                "{};0",
+                people::number(crate::periods::LATEST, people::draw(n, 100_000))
+            )
+        }));
     let running = callers
         .calls(calls, rate())
         .short_messages()

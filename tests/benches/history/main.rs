@@ -4,6 +4,7 @@ mod calls;
 mod mail;
 mod node;
 mod people;
+mod periods;
 mod requests;
 mod store;
 mod traffic;

@@ -2,7 +2,7 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// Calls of each subject, spread over the whole history.
+/// Calls of each subject, spread over the latest period.
 pub const CALLS_PER_SUBJECT: u64 = 3;
 /// The first subjects abandon their calls in the billing queue, and nobody else does.
 pub const BILLING_ABANDONERS: u64 = 5;
@@ -51,8 +51,8 @@ pub fn draw(key: impl Hash, limit: u64) -> u64 {
 }
 
 /// The number of an ordinary caller.
-pub fn number(caller: u64) -> String {
-    format!("+49176{:08o}", caller * 7_654_321 % (1 << 24))
+pub fn number(period: u8, caller: u64) -> String {
+    format!("+491{period:02o}{:08o}", caller * 7_654_321 % (1 << 24))
 }
 
 /// A sentence with a skewed word distribution and a ticket number.

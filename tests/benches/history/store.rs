@@ -1,5 +1,6 @@
 //! Writes a node's data directory offline: the real `apply` on virtual time, straight into RocksDB.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -14,7 +15,7 @@ use strowger_core::state::engine::machine::{decode_command, decode_reply, encode
 use strowger_core::state::{ExchangeMachine, SharedState, Wake, WakeSink};
 use strowger_tests::cluster::Cluster;
 
-use crate::{SITE, traffic};
+use crate::{SITE, periods, traffic};
 
 /// Older history would no longer end at the present.
 const CACHED_FOR: Duration = Duration::from_secs(24 * 3_600);
@@ -78,13 +79,14 @@ fn build(data: &Path, site: SiteApply, cdrs: u64) {
     let machine = HistoryMachine {
         machine: ExchangeMachine::new(state.clone(), Box::new(NoWakes)),
         events_from: now - EVENTS_MS,
+        earlier: periods::earlier(cdrs),
     };
     let replay = Replay::scratch(&data.join("store"), Box::new(machine)).expect("writable");
     let mut log = Log {
         state,
-        now: now - traffic::span_ms(cdrs),
+        now: now - traffic::span_ms(cdrs.min(periods::CDRS)),
         replay,
-        index: 0,
+        index: u64::from(periods::LATEST) << 16,
         sequence: 0,
     };
     traffic::run(&mut log, site, cdrs);
@@ -166,13 +168,15 @@ impl WakeSink for NoWakes {
 struct HistoryMachine {
     machine: ExchangeMachine,
     events_from: u64,
+    earlier: Range<u8>,
 }
 
 impl Machine for HistoryMachine {
     fn apply(&mut self, rows: &mut dyn Rows, meta: EntryMeta, batch: &[Proposal]) -> Vec<Vec<u8>> {
-        let mut rows = EventFilter {
+        let mut rows = HistoryRows {
             rows,
             keeps_events: meta.stamp_ms >= self.events_from,
+            earlier: self.earlier.clone(),
         };
         let replies = self.machine.apply(&mut rows, meta, batch);
         for (reply, proposal) in replies.iter().zip(batch) {
@@ -197,12 +201,23 @@ impl Machine for HistoryMachine {
     }
 }
 
-struct EventFilter<'a> {
+/// Drops old events, and copies history rows into the earlier periods.
+struct HistoryRows<'a> {
     rows: &'a mut dyn Rows,
     keeps_events: bool,
+    earlier: Range<u8>,
 }
 
-impl RowsRead for EventFilter<'_> {
+impl HistoryRows<'_> {
+    fn put_copies(&mut self, table: Table, key: &[u8], value: &[u8]) {
+        let copy = |period| periods::copy_row(period, table, key, value);
+        for (key, value) in self.earlier.clone().map_while(copy) {
+            self.rows.put(table, &key, value);
+        }
+    }
+}
+
+impl RowsRead for HistoryRows<'_> {
     fn get(&self, table: Table, key: &[u8]) -> Option<Vec<u8>> {
         self.rows.get(table, key)
     }
@@ -212,14 +227,16 @@ impl RowsRead for EventFilter<'_> {
     }
 }
 
-impl Rows for EventFilter<'_> {
+impl Rows for HistoryRows<'_> {
     fn put(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
+        self.put_copies(table, key, &value);
         if self.keeps_events || table != Table::Event {
             self.rows.put(table, key, value);
         }
     }
 
     fn put_new(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
+        self.put_copies(table, key, &value);
         if self.keeps_events || table != Table::Event {
             self.rows.put_new(table, key, value);
         }

@@ -17,6 +17,7 @@ use strowger_core::state::command::{
 use strowger_kit::world::{answered, ended};
 
 use crate::people::{self, BILLING_ABANDONERS, CALLS_PER_SUBJECT, Subject, draw, sentence};
+use crate::periods::{self, LATEST};
 use crate::store::Log;
 
 /// The level of the last release, so that its daemon opens the store.
@@ -46,7 +47,11 @@ pub fn run(log: &mut Log, site: SiteApply, cdrs: u64) {
     }]);
     log.commit([Command::Raise { level: LEVEL }]);
     log.commit([Command::SiteApply(site)]);
-    import_customers(log, cdrs / 30);
+    let earlier = periods::earlier(cdrs);
+    let cdrs = cdrs.min(periods::CDRS);
+    for period in earlier.chain([LATEST]) {
+        import_customers(log, period, cdrs / 30);
+    }
     for first in (0..cdrs).step_by(WAVE_CALLS as usize) {
         let (last, next_wave) = (cdrs.min(first + WAVE_CALLS), log.now + WAVE_MS);
         chats(log, first / 10..last / 10, cdrs);
@@ -62,21 +67,21 @@ pub fn run(log: &mut Log, site: SiteApply, cdrs: u64) {
     }
 }
 
-fn import_customers(log: &mut Log, total: u64) {
+fn import_customers(log: &mut Log, period: u8, total: u64) {
     let profile = |n: u64| Profile {
-        id: format!("C{n}").into(),
+        id: format!("C{period:02o}-{n}").into(),
         name: format!("Anna{} Meyer{}", n % 997, n % 9_973),
         tier: None,
         tags: [].into(),
         fields: [("city".to_owned(), format!("City {}", n % 300))].into(),
-        numbers: vec![people::number(n).parse().expect("E.164")],
+        numbers: vec![people::number(period, n).parse().expect("E.164")],
         owner: None,
         client: None,
     };
     for offset in (0..total).step_by(IMPORT_ROWS) {
         let count = (total - offset).min(IMPORT_ROWS as u64);
         let change = CrmChange::Import(ImportBatch {
-            import: "customers".to_owned(),
+            import: format!("customers-{period}"),
             offset,
             count,
             last: offset + count == total,
@@ -103,7 +108,7 @@ fn calls(log: &mut Log, wave: Range<u64>, cdrs: u64) {
     log.commit(wave.clone().map(|n| {
         let subject = Subject::at(n, cdrs, CALLS_PER_SUBJECT, cdrs);
         let from = subject.map_or_else(
-            || people::number(draw((n, "caller"), cdrs / 3)),
+            || people::number(LATEST, draw((n, "caller"), cdrs / 3)),
             Subject::number,
         );
         let is_planted = subject.is_some_and(|subject| subject.0 < BILLING_ABANDONERS);
@@ -207,7 +212,7 @@ fn chats(log: &mut Log, wave: Range<u64>, cdrs: u64) {
                 address: format!("visitor-{:016x}", draw(n, u64::MAX)),
                 name: format!("Ben{}", n % 997),
                 claimed: subject.map_or_else(
-                    || people::number(draw((n, "visitor"), cdrs / 3)),
+                    || people::number(LATEST, draw((n, "visitor"), cdrs / 3)),
                     Subject::number,
                 ),
             },
