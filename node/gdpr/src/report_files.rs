@@ -15,6 +15,7 @@ use strowger_delivery::personal_reports::{delete_stale, last_erasure};
 use strowger_delivery::report_columns;
 use strowger_delivery::report_files::{TempReport, UNFINISHED, report_dir};
 use strowger_platform::erasure_marks::ErasedSubjects;
+use strowger_platform::runtime::at_low_priority;
 use strowger_service::NodeContext;
 use zip::write::SimpleFileOptions;
 use zip::{ZipArchive, ZipWriter};
@@ -61,7 +62,7 @@ fn current_facts(context: &NodeContext, all: &Provenance) -> io::Result<BTreeSet
     match context
         .analytics
         .read_complete()
-        .and_then(|db| all.current_facts(&db))
+        .and_then(|db| at_low_priority(move || all.current_facts(&db)))
     {
         Ok(facts) => Ok(facts),
         Err(

@@ -15,6 +15,7 @@ use strowger_delivery::report_files::report_dir;
 use strowger_delivery::spreadsheet::{Column, Kind, Sheet};
 use strowger_document::Document;
 use strowger_platform::masking::{HIDDEN, Mask};
+use strowger_platform::runtime::at_low_priority;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
 use strowger_service::statistics::sql::{QueryKind, viewer};
@@ -66,9 +67,10 @@ pub(super) async fn render_file(
         let (folder, file) = (report_dir(context).join(folder), due.file());
         let (analytics, sql) = (Arc::clone(&context.analytics), spec.sql.clone());
         let marking = tokio::task::spawn_blocking(move || -> Result<QueryResult, String> {
+            let (sql, rows) = (sql.as_str(), result.rows.as_slice());
             let traced = analytics
                 .read_complete()
-                .and_then(|db| provenance::trace(&db, &sql, &result.rows));
+                .and_then(|db| at_low_priority(move || provenance::trace(&db, sql, rows)));
             personal_reports::mark(
                 &folder,
                 &file,
