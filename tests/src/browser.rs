@@ -231,6 +231,7 @@ impl Browser {
     }
 
     /// Waits until the first element that matches a CSS selector shows `wanted`.
+    #[track_caller]
     pub fn shows_in(&mut self, within: Duration, selector: &str, wanted: &str) {
         let script = format!("{}?.innerText", element(selector));
         let found = within_time(within, || {

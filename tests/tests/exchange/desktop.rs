@@ -49,7 +49,9 @@ fn desk_phone(cluster: &Cluster) -> Phone {
         440,
     );
     phone.set_policy(Policy::Ring);
-    assert_eq!(phone.register(cluster.service(1), 600), Some(200));
+    eventually(TIMEOUT, "the phone registers", || {
+        (phone.register(cluster.service(1), 600) == Some(200)).then_some(())
+    });
     phone
 }
 

@@ -16,6 +16,7 @@ const METER_MS = 150;
 const RETRY_MS = 2000;
 /** Shorter than a queue's ring timeout, so that the agent learns why answering has no effect. */
 const MEDIA_TIMEOUT_MS = 6000;
+const RESUME_TIMEOUT_MS = 5000;
 const MEDIA_FAILURES = ['RTP Timeout', 'WebRTC Error', 'Bad Media Description', 'Incompatible SDP'];
 /** Responses to a re-INVITE during a failover, or after glare. */
 const TRANSIENT_STATUSES = [408, 491, 500, 503];
@@ -278,6 +279,12 @@ function resumeOrRegister(own) {
   if (saved.isMuted) session.mute();
   // JsSIP adds the track only later.
   for (const track of microphone.getTracks()) track.enabled = !saved.isMuted;
+  // After 100 Trying, SIP has no timeout, and a failover loses the final response.
+  setTimeout(() => {
+    if (softphone.call?.session !== session || isConnected()) return;
+    detach();
+    setTimeout(activateIfEnabled);
+  }, RESUME_TIMEOUT_MS + 2 * store.link.latency);
   session.on('accepted', () => own.register());
   session.on('failed', () => setTimeout(resumeOrRegister, savedCall(extension) ? RETRY_MS : 0, own));
 }
