@@ -111,6 +111,7 @@ fn typing_changes_no_state() {
     page.press("x");
     await_state(&mut page, "Wrap-up");
     page.shortcut("r");
+    await_state(&mut page, "Ready");
 
     // Beside a conversation, single keys are off even for those who chose them.
     let mut visitor = Visitor::new(cluster.api(1).base(), 1);
