@@ -16,6 +16,15 @@ use crate::site::AccountSpec;
 use crate::state::{State, TenantKey};
 
 impl State {
+    /// False if the channel requires a connected inbox, and the agent has none.
+    pub fn has_inbox_for(&self, agent: &AgentRow, medium: Medium) -> bool {
+        let spec = || self.site(&agent.tenant)?.agents.get(&agent.id);
+        medium != Medium::Chat
+            || !self.has_level(3)
+            || agent.inbox.is_connected
+            || spec().is_some_and(|spec| spec.assume_inbox)
+    }
+
     /// The configuration of a channel account.
     pub fn account_spec(&self, tenant: &TenantId, account: &AccountId) -> Option<&AccountSpec> {
         self.site(tenant)?.accounts.get(account)

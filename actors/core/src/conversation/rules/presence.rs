@@ -1,6 +1,5 @@
 //! Chat presence as routing sees it: whose inbox is connected, and which visitors have gone.
 
-use crate::acd::agent::AgentRow;
 use crate::conversation::{ConversationRow, Medium, Participant};
 use crate::ids::{AgentId, InteractionId, TenantId};
 use crate::ports::Rows;
@@ -11,15 +10,6 @@ impl State {
     /// True if web chat is configured, or has been used.
     pub fn uses_chat(&self) -> bool {
         self.conversation_index.lanes.contains_key(&Medium::Chat)
-    }
-
-    /// False if the channel requires a connected inbox, and the agent has none.
-    pub fn has_inbox_for(&self, agent: &AgentRow, medium: Medium) -> bool {
-        let spec = || self.site(&agent.tenant)?.agents.get(&agent.id);
-        medium != Medium::Chat
-            || !self.has_level(3)
-            || agent.inbox.is_connected
-            || spec().is_some_and(|spec| spec.assume_inbox)
     }
 
     /// Every agent and every visitor of an open chat, and whether they are recorded as connected.
