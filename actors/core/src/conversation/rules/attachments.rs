@@ -211,14 +211,7 @@ impl State {
         for total in [&mut account.attachment_bytes, &mut row.attachment_bytes] {
             *total = total.saturating_sub(stored.file.bytes);
         }
-        match row.closed() {
-            // Saving would delete the old row, which the receipt would count.
-            Some(_) => {
-                self.writer(rows)
-                    .put(Table::ClosedConversation, &keys::closed(row.id), &row)
-            }
-            None => self.save_conversation(rows, row),
-        }
+        self.save_redacted_conversation(rows, row);
         Some(())
     }
 

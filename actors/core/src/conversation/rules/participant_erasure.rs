@@ -50,7 +50,7 @@ impl State {
                     .put(Table::ConversationDraft, &row.id.0.to_be_bytes(), &draft);
             }
         }
-        self.save_conversation(rows, row);
+        self.save_redacted_conversation(rows, row);
         Some(())
     }
 }

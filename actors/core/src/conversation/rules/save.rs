@@ -38,6 +38,17 @@ impl State {
         self.replace_conversation(rows, row.id, Some(row));
     }
 
+    /// Overwrites a closed row in place, because an erasure's receipt counts every deleted row.
+    pub(crate) fn save_redacted_conversation(&mut self, rows: &mut dyn Rows, row: ConversationRow) {
+        match row.closed() {
+            Some(_) => {
+                self.writer(rows)
+                    .put(Table::ClosedConversation, &keys::closed(row.id), &row)
+            }
+            None => self.save_conversation(rows, row),
+        }
+    }
+
     /// Replaces a conversation's row, or removes it.
     pub(crate) fn replace_conversation(
         &mut self,
