@@ -77,19 +77,18 @@ export type CaseWish = {
   version: number | null;
 };
 
-export type ConfirmedField = {
-  at: string;
-  by: string;
-};
-
 export type ChatPresence = {
   gone_at: string | null;
   page: string | null;
   typing: boolean;
 };
 
+export type ConfirmedField = {
+  at: string;
+  by: string;
+};
+
 export type Conversation = {
-  script: string | null;
   account: string;
   address: string;
   agent: string | null;
@@ -120,6 +119,7 @@ export type Conversation = {
   reopened: string | null;
   revision: number;
   score: number | null;
+  script: string | null;
   snoozed_until: string | null;
   started_at: string;
   state: string;
@@ -131,29 +131,47 @@ export type Conversation = {
   waits_for: string | null;
 };
 
+export type ConversationBulkResult = {
+  code: string | null;
+  error: string | null;
+  id: string;
+  state: string | null;
+};
+
+export type ConversationDraft = {
+  attachments: Array<MessageAttachment>;
+  cc: Array<string>;
+  defaults: ReplyDefaults | null;
+  forward: number | null;
+  quote: boolean;
+  reply_to: number | null;
+  text: string;
+  to: Array<string>;
+};
+
 export type ConversationMessage = {
   at: string;
   attachments: Array<MessageAttachment>;
   author: string | null;
   author_name: string | null;
+  cc: Array<string>;
   error: string | null;
+  forward: number | null;
+  forwarded: boolean;
+  from: string | null;
+  from_name: string | null;
   headers: Record<string, string>;
   html: string | null;
   interaction: string;
   new_text: string | null;
   notices: Array<string>;
   original: string | null;
+  quoted: number | null;
   sender: string;
   seq: number;
+  signature: string | null;
   status: string;
   text: string;
-  cc: Array<string>;
-  forward: number | null;
-  forwarded: boolean;
-  from: string | null;
-  from_name: string | null;
-  quoted: number | null;
-  signature: string | null;
   third_party: boolean;
   to: Array<string>;
   undelivered: Array<string>;
@@ -308,12 +326,12 @@ export type DeskConsult = {
 };
 
 export type DeskContact = {
-  id: string;
   agent: string | null;
   at: string;
   campaign: string | null;
   channel: string;
   disposition: string;
+  id: string;
   note: string | null;
   outcome: string | null;
   queue: string | null;
@@ -354,8 +372,6 @@ export type DeskHelp = {
 };
 
 export type DeskInteraction = {
-  script: DeskScript | null;
-  script_answers: string[];
   agent_names: Record<string, string>;
   card: DeskCard | null;
   case: Case | null;
@@ -364,6 +380,8 @@ export type DeskInteraction = {
   outcome_required: boolean;
   outcomes: Array<string>;
   pop: string | null;
+  script: DeskScript | null;
+  script_answers: Array<string>;
   targets: Array<DeskDestination>;
 };
 
@@ -490,8 +508,8 @@ export type DeskTasks = {
 };
 
 export type DeskToday = {
-  conversations: number;
   calls: number;
+  conversations: number;
   mean_talk_ms: number | null;
   outbound: number;
   talk_ms: number;
@@ -621,6 +639,16 @@ export type MessageAttachment = {
   previews: number;
 };
 
+export type MessageProblem = {
+  account: string;
+  address: string;
+  at: string;
+  error: string | null;
+  interaction: string;
+  seq: number;
+  status: string;
+};
+
 export type MissingField = {
   ask: string;
   choices: Array<string>;
@@ -631,9 +659,15 @@ export type MissingField = {
 
 export type NewConversationMessage = {
   attachments: Array<string>;
+  cc: Array<string>;
+  forward: number | null;
   id: string | null;
   note: boolean;
+  quote: boolean;
+  reply_all: boolean;
+  reply_to: number | null;
   text: string;
+  to: Array<string>;
 };
 
 export type NewEvaluation = {
@@ -722,6 +756,13 @@ export type RecordingReview = {
   text: string;
 };
 
+export type ReplyDefaults = {
+  cc: Array<string>;
+  from: string;
+  signature: string;
+  to: Array<string>;
+};
+
 export type ReviewComment = {
   at: string;
   at_ms: number | null;
@@ -796,6 +837,28 @@ export type ScorecardCriterion = {
   weight: number;
 };
 
+export type SearchHit = {
+  agent: string | null;
+  at: string;
+  channel: string | null;
+  customer: string | null;
+  id: string;
+  kind: SearchKind;
+  queue: string | null;
+  snippet: string;
+  subject: string | null;
+};
+
+export type SearchKind = "call" | "note" | "conversation" | "case" | "transcript";
+
+export type SearchPage = {
+  cursor: string | null;
+  hits: Array<SearchHit>;
+  indexed: boolean;
+  kinds: Array<SearchKind>;
+  warning: string | null;
+};
+
 export type SegmentName = {
   name: string;
   title: string;
@@ -829,44 +892,4 @@ export type TranscriptSegment = {
   speaker: string;
   start_ms: number;
   text: string;
-};
-
-export type SearchPage = {
-  cursor: string | null;
-  hits: { id: string; at: string; agent: string | null; queue: string | null; channel: string | null; subject: string | null; snippet: string }[];
-};
-
-export type ConversationDraft = {
-  attachments: Array<MessageAttachment>;
-  cc: Array<string>;
-  defaults: ReplyDefaults | null;
-  forward: number | null;
-  quote: boolean;
-  reply_to: number | null;
-  text: string;
-  to: Array<string>;
-};
-
-export type ReplyDefaults = {
-  cc: Array<string>;
-  from: string;
-  signature: string;
-  to: Array<string>;
-};
-
-export type MessageProblem = {
-  account: string;
-  address: string;
-  at: string;
-  error: string | null;
-  interaction: string;
-  seq: number;
-  status: string;
-};
-
-export type ConversationBulkResult = {
-  code: string | null;
-  error: string | null;
-  id: string;
-  state: string | null;
 };
