@@ -120,7 +120,16 @@ impl Reader {
     /// Renders the screen pop of a conversation.
     pub async fn screen_pop(&self, row: ConversationRow) -> Result<api::DeskInteraction, ApiError> {
         let site = self.site()?;
-        let targets = targets(&self.state(), &site, &row);
+        let mut targets = targets(&self.state(), &site, &row);
+        // As in the directory, a client's own login gets only that client's targets.
+        if let Some(client) = self.scope.employer().or(self.scope.client()) {
+            let state = self.state();
+            let scope = AccessScope::for_client(&state, client);
+            targets.retain(|target| match target.kind.as_str() {
+                "queue" => scope.sees(&state, ScopedResource::Queue(&target.to)),
+                _ => scope.sees(&state, ScopedResource::Agent(&target.to)),
+            });
+        }
         let found =
             self.blocking(move |reader| screen_pop(reader.rows(), &site, &row, &reader.mask));
         Ok(api::DeskInteraction {
