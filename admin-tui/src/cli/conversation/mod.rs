@@ -230,7 +230,7 @@ pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
         ),
         InteractionVerb::Imports(options) => {
             let imports = (ops::interaction_imports(), &shape::MAILBOX_IMPORT);
-            return listing::list_generic(session, imports, &options);
+            listing::list_generic(session, imports, &options)
         }
         InteractionVerb::Problems(options) => listing::list_generic(
             session,
