@@ -17,6 +17,7 @@ export interface Session {
 }
 
 export interface SipRequest {
+  ruri: { constructor: { parse(text: string): object } };
   call_id: string;
   to_tag: string;
   getHeader(name: string): string | undefined;

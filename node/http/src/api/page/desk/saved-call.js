@@ -55,7 +55,9 @@ export const dialogOf = (invite) => ({
  */
 export function continueDialog(invite, call) {
   call.cseq += CSEQ_STEP;
-  Object.assign(invite, { ruri: call.target, call_id: call.callId, cseq: call.cseq });
+  // JsSIP needs a parsed URI to acknowledge a rejection.
+  const ruri = invite.ruri.constructor.parse(call.target);
+  Object.assign(invite, { ruri, call_id: call.callId, cseq: call.cseq });
   const headers = { 'Call-ID': call.callId, From: call.local, To: call.remote, CSeq: `${call.cseq} INVITE` };
   for (const [name, value] of Object.entries(headers)) invite.setHeader(name, value);
 }
