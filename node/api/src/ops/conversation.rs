@@ -23,9 +23,9 @@ operations! {
         "interaction attachment" [Queues, Client, Own], Standard, errors [404];
     /// Returns an attachment that is a PNG, JPEG, GIF, WebP or BMP image, or a page of a fax as a PNG.
     ///
-    /// The media type is sniffed from the content. Any other attachment has no preview.
+    /// `Content-Type` is the image's type, sniffed from the content. Any other attachment has no preview.
     interaction_preview(id, attachment):
-        GET "/v1/interactions/{id}/attachments/{attachment}/preview" query(AttachmentPreviewQuery) -> ("image/*"),
+        GET "/v1/interactions/{id}/attachments/{attachment}/preview" query(AttachmentPreviewQuery) -> ("application/octet-stream"),
         "interaction preview" [Queues, Client, Own], Standard, errors [400, 404, 409];
     /// Lists the connected mailboxes, with the progress of importing their existing mail.
     interaction_imports(): GET "/v1/email-imports" -> [MailboxImport],

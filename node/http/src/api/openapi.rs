@@ -176,6 +176,27 @@ mod tests {
         assert!(wrong.is_empty(), "unknown, or not for agents: {wrong:?}");
     }
 
+    /// Any other would need a new override in integrators' generator configurations.
+    #[test]
+    fn responses_use_only_released_media_types() {
+        let released = [
+            "application/json",
+            "application/octet-stream",
+            "application/zip",
+            "audio/wav",
+        ];
+        let description = derive();
+        for (path, item) in description["paths"].as_object().expect("paths") {
+            let content = item["get"]["responses"]["200"]["content"].as_object();
+            for (name, _) in content.into_iter().flatten() {
+                assert!(
+                    name.starts_with("text/") || released.contains(&name.as_str()),
+                    "{path}: {name}"
+                );
+            }
+        }
+    }
+
     #[test]
     fn every_object_of_the_interface_is_described() {
         let text = derive().to_string();
