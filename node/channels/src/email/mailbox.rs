@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use super::backlog::Backlog;
 use super::cursor::{Cursor, Position};
+use super::dates::MailDates;
 use super::imap::{Imap, ListedMessage, suggested_backoff};
 use super::import::{self, Download, Outcome, Purpose};
 use super::passes::{self, Passes};
@@ -202,7 +203,7 @@ impl Folder {
             return Ok(false);
         }
         let purpose = match is_old {
-            true => Purpose::History(passes::original_date(session, &download).await),
+            true => Purpose::History(MailDates::read(session, &download).await.original()),
             false => Purpose::New,
         };
         let outcome = import::import(session, download, &position, purpose, novelty).await?;

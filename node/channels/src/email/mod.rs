@@ -6,6 +6,7 @@ mod backlog;
 mod bounce;
 mod compose;
 mod cursor;
+mod dates;
 mod encoding;
 mod html;
 mod imap;

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use mail_parser::{Address, Message};
 use strowger_core::conversation::{ConversationParty, InboundMessage, MessageContent};
 use strowger_core::limits::{ATTACHMENT_BYTES, ATTACHMENTS, BODY_BYTES, LABEL_BYTES, THREAD_KEYS};
-use strowger_core::time::TimeMs;
 use strowger_platform::mail_server::is_address;
 use strowger_service::conversation::preview::sniffed_type;
 
@@ -21,8 +20,6 @@ pub(super) const UNKNOWN_SENDER: &str = "unknown";
 const MESSAGE_ID_BYTES: usize = 900;
 /// Room in the text for the notices, which are appended to it before feature level 3.
 const NOTICES_BYTES: usize = 8 << 10;
-/// A `Date` before 1990 comes from a clock that was never set.
-const EARLIEST_DATE_S: u64 = 631_152_000;
 // The state machine rejects a longer label.
 const _: () = assert!(limits::LABEL_BYTES <= LABEL_BYTES && limits::BODY_BYTES == BODY_BYTES);
 
@@ -137,14 +134,6 @@ fn fit(decoded: mime::Content) -> (MessageContent, Vec<File>) {
         ..MessageContent::text(text)
     };
     (content, kept)
-}
-
-/// The `Date` of a message, if it is plausible.
-pub(super) fn date(raw: &[u8]) -> Option<TimeMs> {
-    let (header, _) = mime::split(raw).ok()?;
-    let seconds =
-        u64::try_from(header.date().filter(|date| date.is_valid())?.to_timestamp()).ok()?;
-    (seconds >= EARLIEST_DATE_S).then_some(TimeMs(seconds * 1_000))
 }
 
 /// The sender and subject of a message whose body is unusable.

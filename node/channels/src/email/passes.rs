@@ -17,12 +17,12 @@ use strowger_service::conversation;
 use tokio::time::Instant;
 
 use super::cursor::{Cursor, Position};
+use super::dates::MailDates;
 use super::imap::{Imap, ListedMessage, Refusable, suggested_backoff};
 use super::import::{self, Download, Outcome, Purpose};
-use super::parse;
 use super::replay::{ErasedSenders, ReplayStatus};
 use super::truncation::SizeCheck;
-use crate::connector::{Session, blocking, reason};
+use crate::connector::{Session, reason};
 use crate::limits;
 
 const RETRY_BACKOFF: Backoff = Backoff::from_secs(1, 60);
@@ -349,7 +349,11 @@ impl Passes {
         uid: u32,
         download: Download,
     ) -> Result<Outcome, String> {
-        let at = original_date(&self.session, &download).await;
+        let dates = MailDates::read(&self.session, &download).await;
+        let at = match kind {
+            Kind::History => dates.original(),
+            Kind::Backlog | Kind::Overflow => dates.delivered(),
+        };
         if at < self.oldest(kind) {
             return Ok(Outcome::TooOld);
         }
@@ -362,7 +366,7 @@ impl Passes {
         }
         let purpose = match kind {
             Kind::History => Purpose::History(at),
-            Kind::Backlog if !self.is_fresh(at) => Purpose::Backlog,
+            Kind::Backlog if !self.is_fresh(dates.earliest()) => Purpose::Backlog,
             Kind::Backlog => Purpose::New,
             Kind::Overflow => Purpose::Overflow,
         };
@@ -407,22 +411,6 @@ impl Passes {
         }
         Ok(())
     }
-}
-
-/// The earlier of a message's arrival and its `Date`, because a migration between servers may reset the former.
-pub(super) async fn original_date(session: &Session, download: &Download) -> TimeMs {
-    let header = download
-        .raw
-        .get(..limits::HEADER_BYTES)
-        .unwrap_or(&download.raw)
-        .to_vec();
-    let written = blocking(move || Ok(parse::date(&header)))
-        .await
-        .unwrap_or_default();
-    written
-        .into_iter()
-        .chain(download.listed.arrived_at)
-        .fold(session.context.now(), Ord::min)
 }
 
 /// The cursor does not move, but a commit that carries it respects the hold after a restore.

@@ -37,10 +37,17 @@ fn old_mail_becomes_history_across_a_failover() {
         );
     }
     provider.run("touch -d '60 days ago' Maildir/new/* Maildir/cur/*");
-    provider.store("new/NAME.recent", mail("anna", "", "recent"));
+    provider.store(
+        "new/NAME.recent",
+        mail("anna", "Date: 1 Jan 2001 00:00 +0000\n", "recent"),
+    );
     provider.run("touch -d '2 days ago' Maildir/new/*.recent");
     provider.store("cur/NAME:2,T", mail("anna", "", "deleted"));
-    provider.deliver(mail("anna", "Date: 1 Jan 2001 00:00 +0000\n", "migrated"));
+    provider.deliver(mail(
+        "anna",
+        "Received: by mx.example.com; Mon, 1 Jan 2001 00:00:00 +0000\n",
+        "migrated",
+    ));
 
     configure(&cluster, &format!("{ACCOUNT}{PASSWORD}{KEYS}"));
     assert_eq!(
@@ -63,10 +70,11 @@ fn old_mail_becomes_history_across_a_failover() {
     cluster.kill(node_number(&actor["node"]).expect("placed"));
     provider.deliver(mail("pills", "X-Spam-Flag: YES\n", "cheap"));
     provider.deliver(mail("vip", "", "urgent"));
+    // The history dates "recent" by its `Date`, since it has no `Received`.
     let done = import_when(&cluster, |one| one["state"] == "done");
     assert_eq!(
         json!([done["imported"], done["expired"], done["failed"]]),
-        json!([OLD_MAILS, 1, 0])
+        json!([OLD_MAILS, 2, 0])
     );
 
     for (text, name, expected) in [
