@@ -36,6 +36,10 @@ pub struct Conversation {
     pub agent: Option<String>,
     /// The agent who is responsible for it, whether signed in or not.
     pub owner: Option<String>,
+    /// The display name of `agent`, for agents' tokens.
+    pub agent_name: Option<String>,
+    /// The display name of `owner`, for agents' tokens.
+    pub owner_name: Option<String>,
     /// The end of its snooze.
     pub snoozed_until: Option<String>,
     /// Why it needs an agent again: `reply`, `bounce`, `snooze`, `timeout` or `assigned`.

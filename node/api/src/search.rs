@@ -43,6 +43,8 @@ pub struct SearchHit {
     pub queue: Option<String>,
     /// Its agent, or the owner of a case.
     pub agent: Option<String>,
+    /// The display name of a conversation's `agent`, for agents' tokens.
+    pub agent_name: Option<String>,
     /// Its customer's id.
     pub customer: Option<String>,
     /// A conversation's channel.

@@ -92,3 +92,27 @@ async fn participants_are_masked_and_exported_apart() {
     }
     bench.context.stop.cancel();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agent_gets_the_name_of_a_conversations_owner() {
+    let bench = bench().await;
+    let account = ACCOUNT.replace("SERVER", &bench.address.to_string());
+    let site = format!(
+        "{SITE}[[agent]]\nid = 'a2'\nname = 'Ada'\nextension = '1002'\nqueues = ['main']\n{account}"
+    );
+    ok(&bench, "POST", "/v1/site", upload(&site, &[], false)).await;
+    let mail = json!({"account": "email:help", "to": "anna@a.example", "text": "Hello"});
+    let first = ok(&bench, "POST", "/v1/interactions", mail).await;
+    let path = format!("/v1/interactions/{}", text_at(&first, "/interaction"));
+    ok(
+        &bench,
+        "POST",
+        &format!("{path}/commands"),
+        json!({"type": "assign", "agent": "a2"}),
+    )
+    .await;
+    let token = bench.token(json!({"role": "agent", "agent": "a1"})).await;
+    let (_, shown, text) = bench.ask_as(Some(&token), "GET", &path, None).await;
+    assert_eq!(shown["owner_name"], "Ada", "{text}");
+    bench.context.stop.cancel();
+}

@@ -36,6 +36,8 @@ impl Reader {
         let now = self.now();
         let mut one = view::conversation::conversation(&self.state(), row, now);
         one.presence = self.chat_presence(row);
+        one.agent_name = self.colleague_name(one.agent.as_deref());
+        one.owner_name = self.colleague_name(one.owner.as_deref());
         for (text, is_hidden) in [
             (&mut one.name, !self.sees_names()),
             (&mut one.subject, self.mask.hides_content()),
@@ -110,13 +112,15 @@ impl Reader {
         let mut one = view::conversation::message(&message);
         one.headers.retain(|_, _| self.mask.shows_numbers());
         one.original.take_if(|_| !self.sees_originals());
-        one.author_name = message
-            .sender
-            .author()
-            .filter(|_| self.agent().is_some())
-            .and_then(|id| self.site().ok()?.agent_name(&id.into()));
+        one.author_name = self.colleague_name(one.author.as_deref());
         one.from_name.take_if(|_| !self.sees_names());
         one
+    }
+
+    /// Only agents get display names here, because they cannot list their colleagues.
+    pub(super) fn colleague_name(&self, id: Option<&str>) -> Option<String> {
+        let id = id.filter(|_| self.agent().is_some())?;
+        self.site().ok()?.agent_name(&id.into())
     }
 
     /// The source of an e-mail cannot be masked.

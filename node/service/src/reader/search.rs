@@ -299,6 +299,7 @@ impl Search<'_> {
             queue: queues.first().map(ToString::to_string),
             agent: agents.first().map(ToString::to_string),
             customer: customer.map(|id| id.to_string()),
+            agent_name: None,
             channel: None,
             subject: None,
             snippet: String::new(),
@@ -461,6 +462,7 @@ impl Search<'_> {
             row.customer.as_ref(),
         )?;
         hit.channel = Some(row.medium().as_str().to_owned());
+        hit.agent_name = reader.colleague_name(hit.agent.as_deref());
         hit.subject = Some(row.subject.clone());
         let mut texts = conversation_texts(reader.rows(), row);
         texts.extend(reader.sees_names().then(|| party.name.clone()));

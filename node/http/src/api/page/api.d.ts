@@ -92,6 +92,7 @@ export type Conversation = {
   account: string;
   address: string;
   agent: string | null;
+  agent_name: string | null;
   campaign: string | null;
   case: string | null;
   channel: string;
@@ -112,6 +113,7 @@ export type Conversation = {
   offer_ends_at: string | null;
   outcome: string | null;
   owner: string | null;
+  owner_name: string | null;
   position: number | null;
   presence: ChatPresence | null;
   priority: number;
@@ -839,6 +841,7 @@ export type ScorecardCriterion = {
 
 export type SearchHit = {
   agent: string | null;
+  agent_name: string | null;
   at: string;
   channel: string | null;
   customer: string | null;

@@ -43,6 +43,8 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
         waits_for: text(state.conversation_wait_reason(row)),
         agent: text(row.assignee().or(closed.and(row.agent.as_ref()))),
         owner: text(row.owner_id()),
+        agent_name: None,
+        owner_name: None,
         snoozed_until: row.snoozed_until().map(TimeMs::rfc3339),
         reopened: row.reopened.map(|cause| cause.as_str().to_owned()),
         merged_into: text(row.merged_into),

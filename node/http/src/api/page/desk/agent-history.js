@@ -7,7 +7,7 @@ import { selectedThread } from './inbox.js';
 import { Search } from './search.js';
 import { store } from './store.js';
 import { stateOf } from './thread-list.js';
-import { ConversationLink, conversationPages, displayName } from './timeline.js';
+import { ConversationLink, conversationPages } from './timeline.js';
 import { Button, Empty, Failure, SearchBox, html, joined } from './ui.js';
 /** @import { Desk, SearchPage } from './types.js' */
 
@@ -59,7 +59,7 @@ function Results(desk) {
       </label>`}
     ${Failure(search.error)}
     <ul class="list">
-      ${hits?.map((hit) => ConversationLink(hit, joined(moment(hit.at), displayName(desk, hit.agent), hit.queue), hit.snippet))}
+      ${hits?.map((hit) => ConversationLink(hit, joined(moment(hit.at), hit.agent_name ?? hit.agent, hit.queue), hit.snippet))}
     </ul>
     ${!search.isStale && (cursor
       ? Button(say('load_older'), () => refine({ before: cursor }))

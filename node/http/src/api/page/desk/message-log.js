@@ -48,11 +48,6 @@ export class MessageLog {
     return this.messages[(seq ?? 0) - this.earlier - 1];
   }
 
-  /** @param {string | null} id */
-  agentName(id) {
-    return id ? this.context?.agent_names[id] ?? this.messages.find(({ author }) => author === id)?.author_name ?? id : '';
-  }
-
   /** Runs the loads of one kind in order, and keeps the last one's error. @param {string} kind @param {() => Promise<void>} read */
   serialize(kind, read) {
     const load = this.#loads.get(kind) ?? { done: Promise.resolve(), error: '' };

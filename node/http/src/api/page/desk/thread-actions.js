@@ -97,7 +97,7 @@ export async function merge(thread) {
     <div id="destinations">
       ${rows.map((row) => html`
         <button class="item" value=${row.id} onClick=${() => close(row)}>
-          ${Lines(row.subject || row.address, joined(row.address, moment(row.started_at), stateOf(row), thread.agentName(row.owner)))}
+          ${Lines(row.subject || row.address, joined(row.address, moment(row.started_at), stateOf(row), row.owner_name ?? row.owner))}
         </button>`)}
     </div>
     ${!rows.length && Empty('merge', say('merge_none'))}`, { owner: thread });

@@ -58,9 +58,9 @@ export const ConversationLink = ({ id, channel, subject }, ...details) => html`
     </button>
   </li>`;
 
-/** @param {Desk} desk @param {Interaction} row */
-const PastConversation = (desk, row) => ConversationLink(row,
-  joined(moment(row.started_at), displayName(desk, row.agent ?? row.owner) ?? row.queue, stateOf(row), row.outcome),
+/** @param {Interaction} row */
+const PastConversation = (row) => ConversationLink(row,
+  joined(moment(row.started_at), row.agent_name ?? row.agent ?? row.owner_name ?? row.owner ?? row.queue, stateOf(row), row.outcome),
   joined(row.script, row.note));
 
 /** @param {Desk} desk @param {Thread} [thread] */
@@ -71,7 +71,7 @@ export function Timeline(desk, thread) {
   const rows = all.filter(({ client }) => thread || !client || client === desk.call?.client?.name);
   const contacts = desk.card?.contacts.filter(({ id }) => id !== thread?.row.id && !rows.some((row) => row.id === id)) ?? [];
   const entries = [
-    ...rows.map((row) => ({ at: row.started_at, item: PastConversation(desk, row) })),
+    ...rows.map((row) => ({ at: row.started_at, item: PastConversation(row) })),
     ...contacts.map((contact) => ({ at: contact.at, item: PastContact(desk, contact) })),
   ].sort((one, other) => other.at.localeCompare(one.at));
   return Boolean(entries.length || next || pages?.error) && Panel('contacts', say('contacts'), html`

@@ -24,12 +24,13 @@ export const viewConversation = (id) => attempt(async () => {
 async function show(log) {
   const { row, path } = log;
   const mayReopen = row.state === 'closed' && row.channel !== 'chat' && row.agent === store.desk?.agent;
+  const agent = row.owner_name ?? row.owner ?? row.agent_name ?? row.agent;
   log.loadMessages();
   const opens = await openDialog(row.subject || log.name, (close) => html`
     <p class="row">
       <span class="chip">${stateOf(row)}</span>
       <span class="lines dim">
-        ${joined(log.name, say(`channel_${row.channel}`), say('in_queue', { name: row.queue }), log.agentName(row.owner ?? row.agent), row.outcome, row.note)}
+        ${joined(log.name, say(`channel_${row.channel}`), say('in_queue', { name: row.queue }), agent, row.outcome, row.note)}
       </span>
       ${(mayReopen || findThread(row.id)) && Button(say(mayReopen ? 'reopen' : 'open_thread'), () => close(true), { id: 'viewer-open' })}
     </p>
