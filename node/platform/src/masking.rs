@@ -144,6 +144,11 @@ impl Mask {
         self.hides_content
     }
 
+    /// How much it shows of numbers and names.
+    pub fn level(&self) -> PrivacyLevel {
+        self.shows
+    }
+
     /// True if no number is hidden.
     pub fn shows_numbers(&self) -> bool {
         self.shows == PrivacyLevel::Full

@@ -37,7 +37,7 @@ async fn participants_are_masked_and_exported_apart() {
             address: "ben@b.example".to_owned(),
             ..ConversationParty::default()
         },
-        content: MessageContent::text("in confidence\n> your debts"),
+        content: MessageContent::text("in confidence\n> To: anna@a.example\n> your debts"),
         conversation: id.parse().ok(),
         ..InboundMessage::default()
     }));
@@ -61,6 +61,7 @@ async fn participants_are_masked_and_exported_apart() {
         ),
         ("GET", &messages, None, 200),
         ("GET", &draft, None, 200),
+        ("GET", &"/v1/search?q=confidence".to_owned(), None, 200),
     ] {
         let (status, _, text) = bench
             .ask_as(Some(&token), method, path, body.as_ref())

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::MessageId;
+use crate::site::PrivacyLevel;
 
 /// The addressing of an e-mail or draft. It is empty on other channels, and for automatic messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +30,9 @@ pub struct MailEnvelope {
     pub is_quoting: bool,
     /// The account's signature, rendered for the author.
     pub signature: String,
+    /// The author's masking. It applies to the forward or quotation, which they could send to themselves.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub masking: PrivacyLevel,
 }
 
 impl MailEnvelope {

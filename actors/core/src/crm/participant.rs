@@ -97,7 +97,8 @@ pub fn mentioned_addresses(text: &str) -> impl Iterator<Item = &str> {
     address_spans(text).filter_map(move |span| text.get(span))
 }
 
-fn address_spans(text: &str) -> impl Iterator<Item = Range<usize>> {
+/// The byte ranges of the e-mail addresses in a text.
+pub fn address_spans(text: &str) -> impl Iterator<Item = Range<usize>> {
     // Chinese sets no space around an address, unless the address is itself Chinese.
     let is_cjk = |sign: char| sign >= '\u{2e80}';
     let splits_at_cjk = !text

@@ -9,6 +9,7 @@ use strowger_core::conversation::{
     ConversationRow, MailEnvelope, Message, MessageId, MessageSender, is_same_address,
     participants, read,
 };
+use strowger_service::conversation::participant_mask::ParticipantMask;
 
 use super::mime::label;
 use super::{address, thread, unsubscribe};
@@ -33,7 +34,16 @@ pub(super) fn compose(
     let token = thread::token(&session.context.vault, row.id);
     let mut blocks = vec![message.content.text.trim_end().to_owned()];
     blocks.extend((!envelope.signature.is_empty()).then(|| format!("-- \n{}", envelope.signature)));
-    blocks.extend(parent.and_then(|parent| citation(session, row, &envelope, &parent)));
+    if let Some(mut cited) = parent.and_then(|parent| citation(session, row, &envelope, &parent)) {
+        let mut mask =
+            ParticipantMask::new(&*session.context.cluster.rows(), row, envelope.masking);
+        // The header shows these anyway.
+        for address in envelope.recipients().chain([&envelope.from]) {
+            mask.exempt(address);
+        }
+        mask.redact(&mut cited);
+        blocks.push(cited);
+    }
     blocks.retain(|block| !block.is_empty());
     // Servers disagree on whether a bare CR ends a line.
     let text = blocks

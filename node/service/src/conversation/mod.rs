@@ -4,6 +4,7 @@
 
 pub mod attachment_sync;
 pub mod chat_limits;
+pub mod participant_mask;
 pub mod presence;
 pub mod presence_monitor;
 pub mod preview;

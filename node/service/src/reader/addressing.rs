@@ -99,6 +99,7 @@ impl Reader {
         }
         envelope.cc.extend(cc.into_iter().filter(|_| new.reply_all));
         envelope.dedup();
+        envelope.masking = self.mask.level();
         Ok(envelope)
     }
 

@@ -17,6 +17,7 @@ use tokio::time::{Instant, timeout_at};
 use super::Reader;
 use super::rules::{DiskRow, MemoryRow};
 use crate::commit::{outcome_unknown, wait_stored};
+use crate::conversation::participant_mask::ParticipantMask;
 use crate::error::ApiError;
 use crate::search::candidates;
 use crate::{conversation, view};
@@ -99,7 +100,11 @@ impl Reader {
         after: u32,
         limit: usize,
     ) -> Result<Vec<api::ConversationMessage>, ApiError> {
-        let page = conversation::messages(&self.context, row.id, after, limit).await?;
+        let mut page = conversation::messages(&self.context, row.id, after, limit).await?;
+        let mask = ParticipantMask::new(self.rows(), row, self.mask.level());
+        for message in &mut page {
+            mask.redact_content(&mut message.content);
+        }
         Ok(page
             .into_iter()
             .map(|message| self.render_message(message))

@@ -24,6 +24,7 @@ use strowger_core::transcript::TranscriptRow;
 use super::Reader;
 use crate::call::cdr_search::facets::Facets;
 use crate::call::cdr_search::ids_around;
+use crate::conversation::participant_mask::ParticipantMask;
 use crate::error::ApiError;
 use crate::search::terms::SearchTerm;
 use crate::search::{candidates, customer_query, scope_query};
@@ -465,6 +466,10 @@ impl Search<'_> {
         hit.agent_name = reader.colleague_name(hit.agent.as_deref());
         hit.subject = Some(row.subject.clone());
         let mut texts = conversation_texts(reader.rows(), row);
+        let mask = ParticipantMask::new(reader.rows(), row, reader.mask.level());
+        for text in &mut texts {
+            mask.redact(text);
+        }
         texts.extend(reader.sees_names().then(|| party.name.clone()));
         let is_shown = |address: &&String| {
             reader.mask.shows_numbers() || !address.contains(char::is_alphabetic)

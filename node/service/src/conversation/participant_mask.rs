@@ -1,0 +1,129 @@
+//! Masks the participants of an e-mail conversation in its text, where quotations and forwards name them.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use strowger_core::conversation::{ConversationRow, Medium, MessageContent, participants};
+use strowger_core::crm::participant::address_spans;
+use strowger_core::ports::RowsRead;
+use strowger_core::site::PrivacyLevel;
+use strowger_platform::masking::HIDDEN;
+
+/// The addresses and display names to hide.
+#[derive(Debug, Default)]
+pub struct ParticipantMask {
+    /// In lower case.
+    addresses: BTreeSet<String>,
+    /// Each with its address. Longest first, since one may contain another.
+    names: Vec<(String, String)>,
+}
+
+impl ParticipantMask {
+    /// The mask of a role with this privacy level. It is empty on other channels.
+    pub fn new(rows: &dyn RowsRead, row: &ConversationRow, level: PrivacyLevel) -> Self {
+        if level == PrivacyLevel::Full || row.medium() != Medium::Email {
+            return Self::default();
+        }
+        let mut addresses: BTreeSet<String> =
+            participants::addresses(rows, row).into_iter().collect();
+        addresses.insert(row.party.claimed.to_lowercase());
+        let mut names = BTreeSet::new();
+        if level == PrivacyLevel::Nothing {
+            names.insert((row.party.name.clone(), row.party.address.to_lowercase()));
+            for message in participants::recent(rows, row) {
+                let envelope = *message.content.envelope;
+                names.insert((envelope.from_name, envelope.from.to_lowercase()));
+            }
+        }
+        let mut names: Vec<_> = names
+            .into_iter()
+            .filter(|(name, _)| name.len() > 1)
+            .collect();
+        names.sort_by_key(|(name, _)| Reverse(name.len()));
+        Self { addresses, names }
+    }
+
+    /// Leaves an address and its display name visible.
+    pub fn exempt(&mut self, address: &str) {
+        let address = address.to_lowercase();
+        self.addresses.remove(&address);
+        self.names.retain(|(_, own)| *own != address);
+    }
+
+    /// Masks a message. HTML that names a participant is dropped, since editing could break its markup.
+    pub fn redact_content(&self, content: &mut MessageContent) {
+        self.redact(&mut content.text);
+        content.html.take_if(|html| self.redact(html));
+    }
+
+    /// Masks a text; true if it changed.
+    pub fn redact(&self, text: &mut String) -> bool {
+        if self.addresses.is_empty() {
+            return false;
+        }
+        let local_parts = address_spans(text).filter_map(|span| {
+            let found = text.get(span.clone())?;
+            let length = found.rfind('@')?;
+            self.addresses
+                .contains(&found.to_lowercase())
+                .then_some((span.start, length))
+        });
+        let mut masked = hide(text, local_parts);
+        for (name, _) in &self.names {
+            masked = hide_name(&masked, name);
+        }
+        let is_changed = masked != *text;
+        *text = masked;
+        is_changed
+    }
+}
+
+fn hide_name(text: &str, name: &str) -> String {
+    // Chinese has neither case nor spaces between words.
+    let is_cased = |letter: char| letter.is_lowercase() || letter.is_uppercase();
+    let words = text.match_indices(name).filter_map(|(start, _)| {
+        let (before, after) = (text.get(..start)?, text.get(start + name.len()..)?);
+        (!before.ends_with(is_cased) && !after.starts_with(is_cased)).then_some((start, name.len()))
+    });
+    hide(text, words)
+}
+
+/// Replaces ascending spans, each a start and a length.
+fn hide(text: &str, spans: impl Iterator<Item = (usize, usize)>) -> String {
+    let (mut masked, mut done) = (String::new(), 0);
+    for (start, length) in spans {
+        masked.extend([text.get(done..start).unwrap_or_default(), HIDDEN]);
+        done = start + length;
+    }
+    masked + text.get(done..).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_participants_are_masked() {
+        let people = [
+            ("Ann", "ann@a.example"),
+            ("李明", "li@a.example"),
+            ("Ben", "ben@a.example"),
+        ];
+        let mut mask = ParticipantMask {
+            addresses: people.map(|(_, address)| address.to_owned()).into(),
+            names: people
+                .map(|(name, address)| (name.to_owned(), address.to_owned()))
+                .into(),
+        };
+        mask.exempt("Ben@a.example");
+        let kept = "Annual joann@a.example Ben <ben@a.example>";
+        let mut content = MessageContent::text(format!("Ann <ANN@a.example>, 李明写道 {kept}"));
+        content.html = Some("<a href='mailto:li@a.example'>me</a>".to_owned());
+        mask.redact_content(&mut content);
+        assert_eq!(
+            content.text,
+            format!("**** <****@a.example>, ****写道 {kept}")
+        );
+        assert_eq!(content.html, None);
+    }
+}
