@@ -197,6 +197,8 @@ impl Browser {
 
     /// Reloads the page, and waits for the new document.
     pub fn reload(&mut self) {
+        // Reports a `beforeunload` prompt, which `ask` accepts.
+        self.ask("Page.enable", &json!({}));
         self.run("window.isStale = true; location.reload()");
         eventually(START_MAX, "the page has reloaded", || {
             (self.run("!window.isStale") == true).then_some(())

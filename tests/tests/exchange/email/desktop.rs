@@ -40,4 +40,40 @@ fn agent_sees_the_delivery_status_of_replies_and_new_mail() {
     );
     page.shows_in(SOON, "#sent", "E-mail · Sent");
     page.assert_accessible("email");
+
+    write_draft(&mut page);
+    let first = super::received(&cluster, "Where is my order");
+    let id = super::field(&first, "interaction");
+    assert_eq!(
+        cluster.command(&["interaction", "delete", id, "--yes"]).0,
+        0
+    );
+    expect_no_draft(&mut page);
+
+    write_draft(&mut page);
+    page.run("sessionStorage.user = 'another agent'");
+    page.reload();
+    expect_no_draft(&mut page);
+
+    write_draft(&mut page);
+    page.click("#who");
+    page.click("#log-out");
+    page.shows_in(SOON, "dialog", "has not been sent");
+    page.click("#choice-1");
+    expect_no_draft(&mut page);
+}
+
+const HAS_DRAFT: &str = "JSON.stringify([localStorage, sessionStorage]).includes('Confidential')";
+
+fn write_draft(page: &mut browser::Browser) {
+    page.click("#do-compose");
+    page.fill("#compose-text", "Confidential");
+    page.press("Escape");
+    assert_eq!(page.run(HAS_DRAFT), true);
+}
+
+fn expect_no_draft(page: &mut browser::Browser) {
+    super::eventually(SOON, "the draft is deleted", || {
+        (page.run(HAS_DRAFT) == false).then_some(())
+    });
 }

@@ -4,7 +4,7 @@
 import { restoreUnsaved } from './desk/autosave.js';
 import { syncCases } from './desk/cases.js';
 import { acceptFromTabs, clickedNumber, confirmDial, handOver } from './desk/click-to-dial.js';
-import { loadFaxLines, refreshSent } from './desk/compose.js';
+import { loadFaxLines, refreshSent, watchDraft } from './desk/compose.js';
 import { syncConversations } from './desk/conversations.js';
 import { closeStaleDialog } from './desk/dialog.js';
 import { followInbox, yieldToCall } from './desk/inbox.js';
@@ -17,7 +17,7 @@ import { stageOf } from './desk/stage.js';
 import { POLL_MS, connect, dial, inform, mount, redraw, refresh, store } from './desk/store.js';
 import { syncTools } from './desk/tools.js';
 import { Link } from './link.js';
-import { login } from './login.js';
+import { claimTab, login } from './login.js';
 import { say, sayAll, useZone } from './say.js';
 /** @import { Desk } from './desk/types.js' */
 
@@ -51,7 +51,9 @@ async function start() {
   const number = clickedNumber();
   if (number && (await handOver(number))) return;
   const texts = { title: say('login_title'), help: say('login_help') };
-  const token = await login(texts, (candidate) => new Link(candidate).read('/v1/desk'));
+  let agent = '';
+  const token = await login(texts, async (candidate) => ({ agent } = await new Link(candidate).read('/v1/desk')));
+  await claimTab(agent);
   // The failover must not hide the error of a command that it interrupted.
   const moved = () => store.notice.isError || inform(say('moved'));
   const link = new Link(token, { changed: refresh, moved });
@@ -66,6 +68,7 @@ async function start() {
   discover();
   link.follow();
   followInbox();
+  watchDraft();
   setInterval(refreshSent, POLL_MS);
   setInterval(refresh, POLL_MS);
   setInterval(discover, DISCOVERY_MS);

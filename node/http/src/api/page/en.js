@@ -287,6 +287,7 @@ export default {
   draft: 'Draft',
   discard_draft: 'Discard draft',
   discard_question: 'Discard this draft?',
+  unsent_message: 'Your new message has not been sent. Discard it and log out?',
   recovered_draft: 'Recovered draft',
   recovered_hint: 'This text could not be saved with its conversation. Copy it before you close this tab.',
   show_quoted: 'Show quoted text',

@@ -71,6 +71,20 @@ export async function logOut(link) {
   location.replace(node + LOGIN_PAGE);
 }
 
+/**
+ * Clears what another user's expired session has left in the tab. It then reloads, since modules have read it already.
+ * @param {string} user
+ */
+export async function claimTab(user) {
+  const [previous, token] = [sessionStorage.getItem('user') ?? user, sessionStorage.getItem('token')];
+  sessionStorage.setItem('user', user);
+  if (previous === user) return;
+  sessionStorage.clear();
+  if (token) sessionStorage.setItem('token', token);
+  location.reload();
+  await new Promise(() => {});
+}
+
 /** Takes the token out of the URL. */
 function linkToken() {
   const token = new URLSearchParams(location.hash.slice(1)).get('token');

@@ -287,6 +287,7 @@ export default {
   draft: '草稿',
   discard_draft: '丢弃草稿',
   discard_question: '丢弃此草稿？',
+  unsent_message: '新消息尚未发送。是否丢弃并退出登录？',
   recovered_draft: '已恢复的草稿',
   recovered_hint: '此内容未能保存到会话中。请在关闭此标签页前复制。',
   show_quoted: '显示引用内容',

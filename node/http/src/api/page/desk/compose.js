@@ -3,27 +3,50 @@
 import { Refused, newId } from '../link.js';
 import { say } from '../say.js';
 import { selectedCase } from './cases.js';
-import { openForm } from './dialog.js';
-import { inbox, selectedThread } from './inbox.js';
+import { confirm, openForm } from './dialog.js';
+import { findThread, inbox, selectedThread } from './inbox.js';
 import { parseAddresses } from './recipients.js';
 import { isDiallable, remoteNumber } from './stage.js';
 import { redraw, store, warn } from './store.js';
 import { upload } from './thread.js';
 import { Button, Field, Lines, Select, html, joined, withValue } from './ui.js';
 
-/** @typedef {{id: string, account: string, to: string, cc?: string, subject: string, text: string, customer?: string | null, case?: string | null}} Draft */
+/** @typedef {{id: string, account: string, to: string, cc?: string, subject: string, text: string, customer?: string | null, case?: string | null, source?: string}} Draft */
 /** @typedef {{path: string, channel: string, to: string, status: string, error?: string | null, until: number}} Sent */
 
 const FAX_MB = 10;
 const SENT_LISTED = 5;
 /** How long a receipt or bounce is awaited. Later failures reach supervisors by alarm. */
 const RECEIPT_MS = 600_000;
+const ERASURE_POLL_MS = 10_000;
 const FAILURES = ['failed', 'unknown'];
+const UNLINKED = { customer: null, case: null, source: '' };
 
 /** @type {string[]} */
 let faxLines = [];
 /** @type {Sent[]} */
 let sent = JSON.parse(sessionStorage.getItem('sent') ?? '[]');
+
+/** It stays in the tab, where the PC's next user cannot read it. @returns {Draft | null} */
+const savedDraft = () => JSON.parse(sessionStorage.getItem('compose') ?? 'null');
+const discardDraft = () => sessionStorage.removeItem('compose');
+
+/** True if there is no draft, or the agent gives it up. */
+export const confirmDraftLoss = async () => !savedDraft() || confirm(say('unsent_message'), say('discard_draft'));
+
+/** Warns before the tab closes, and discards the draft once the conversation of its recipient is erased or expired. */
+export function watchDraft() {
+  window.addEventListener('beforeunload', (event) => {
+    if (savedDraft()) event.preventDefault();
+  });
+  setInterval(() => {
+    const source = savedDraft()?.source;
+    if (!source || findThread(source)) return;
+    store.link.search(`/v1/interactions/${source}`).catch((error) => {
+      if (error instanceof Refused && error.status === 404 && savedDraft()?.source === source) discardDraft();
+    });
+  }, ERASURE_POLL_MS);
+}
 
 /** The accounts that can start a conversation. */
 export const senders = () => [...inbox.accounts.filter((account) => /^(email|sms):/.test(account)), ...faxLines];
@@ -36,7 +59,7 @@ export async function loadFaxLines() {
   faxLines = lines.map(({ name }) => `fax:${name}`);
 }
 
-/** The recipient in the workspace. @param {string} channel @returns {Pick<Draft, 'to' | 'customer' | 'case'>} */
+/** The recipient in the workspace. @param {string} channel @returns {Pick<Draft, 'to' | 'customer' | 'case' | 'source'>} */
 function recipient(channel) {
   const [desk, thread] = [store.desk, selectedThread()];
   const customer = (thread ? thread.context : desk)?.card?.customer;
@@ -47,7 +70,9 @@ function recipient(channel) {
     ...(customer?.numbers ?? []),
   ];
   const to = known.find((address) => (channel === 'email' ? /^[^*]+@/.test(address ?? '') : isDiallable(address ?? null)));
-  return to ? { to, customer: customer?.id, case: thread?.row.case ?? one?.id } : { to: '', customer: null, case: null };
+  // A mere offer may leave the agent's scope, which would look like an erasure.
+  const source = thread && !thread.isOffered ? thread.row.id : '';
+  return to ? { to, customer: customer?.id, case: thread?.row.case ?? one?.id, source } : { to: '', ...UNLINKED };
 }
 
 /** @param {Draft} draft @param {File[]} files @returns {Promise<string>} The path of its status. */
@@ -64,7 +89,7 @@ async function submit(draft, files) {
   const body = channel === 'email'
     ? { ...draft, to: parseAddresses([draft.to]).join(), cc: cc.length ? cc : undefined, attachments }
     : { ...draft, cc: undefined, subject: '' };
-  const { interaction, seq } = await store.link.write('POST', '/v1/interactions', body, true);
+  const { interaction, seq } = await store.link.write('POST', '/v1/interactions', { ...body, source: undefined }, true);
   return `/v1/interactions/${interaction}/messages?after=${seq - 1}&limit=1`;
 }
 
@@ -73,18 +98,14 @@ export async function compose(preferred) {
   const account = senders().find((one) => channelOf(one) === preferred) ?? senders()[0];
   /** @returns {Draft} */
   const blank = () => ({ id: newId(), account, cc: '', subject: '', text: '', ...recipient(channelOf(account)) });
-  // It has no conversation to be saved with, and must outlast the tab.
-  const key = `compose ${store.desk?.agent}`;
-  /** @type {Draft | null} */
-  const saved = JSON.parse(localStorage.getItem(key) ?? 'null');
-  const draft = saved ?? blank();
+  const draft = savedDraft() ?? blank();
   if (!senders().includes(draft.account)) draft.account = account;
   const hasInput = () => Boolean(draft.text || draft.subject || draft.cc);
   /** @param {Partial<Draft>} changes */
   const edit = (changes) => {
     Object.assign(draft, changes, { id: newId() });
-    if (hasInput()) localStorage.setItem(key, JSON.stringify(draft));
-    else localStorage.removeItem(key);
+    if (hasInput()) sessionStorage.setItem('compose', JSON.stringify(draft));
+    else discardDraft();
     redraw();
   };
   const fields = () => [Fields(draft, edit), hasInput() && Button(say('discard'), () => edit(blank()), { tone: 'link' })];
@@ -94,7 +115,7 @@ export async function compose(preferred) {
     const entry = { path, channel: channelOf(draft.account), to: draft.to, status: 'queued', until: Date.now() + RECEIPT_MS };
     sent = [entry, ...sent].slice(0, SENT_LISTED);
     sessionStorage.setItem('sent', JSON.stringify(sent));
-    localStorage.removeItem(key);
+    discardDraft();
   }, { outlivesCall: true });
 }
 
@@ -107,7 +128,7 @@ function Fields(draft, edit) {
   return html`
     ${Select('compose-account', say('compose_from'), draft.account, switchTo,
       senders().map((account) => [account, joined(say(`channel_${channelOf(account)}`), account.split(':')[1])]))}
-    ${Field('compose-to', say('compose_to'), draft.to, (to) => edit({ to, customer: null, case: null }),
+    ${Field('compose-to', say('compose_to'), draft.to, (to) => edit({ to, ...UNLINKED }),
       { inputmode: isEmail ? 'email' : 'tel', required: true, autofocus: true })}
     ${isEmail && Field('compose-cc', say('mail_cc'), draft.cc ?? '', (cc) => edit({ cc }), { inputmode: 'email' })}
     ${isEmail && Field('compose-subject', say('case_subject'), draft.subject, (subject) => edit({ subject }), { maxlength: 250, required: true })}

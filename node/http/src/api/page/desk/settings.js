@@ -3,6 +3,7 @@
 import { say } from '../say.js';
 import { confirmSignOut } from './actions.js';
 import { registerTelHandler } from './click-to-dial.js';
+import { confirmDraftLoss } from './compose.js';
 import { openDialog } from './dialog.js';
 import { PhoneSettings } from './phone-panel.js';
 import { leave } from './session.js';
@@ -17,5 +18,5 @@ export async function openSettings() {
       MODES.map((mode) => [mode, say(`shortcuts_${mode}`, { modifier: MODIFIER })]))}
     ${!sessionStorage.getItem('token') && html`<a href="/account" target="_blank">${say('account')}</a>`}
     ${Button(say('log_out'), () => close(true), { id: 'log-out', icon: 'log-out' })}`, { outlivesCall: true });
-  if (isLeaving && (await confirmSignOut(say('log_out')))) await leave();
+  if (isLeaving && (await confirmDraftLoss()) && (await confirmSignOut(say('log_out')))) await leave();
 }
