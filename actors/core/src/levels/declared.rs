@@ -107,6 +107,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("Provisioning.contacts", 3),
     ("Provisioning.has_phonebook", 3),
     ("ExtensionSpec.is_unlisted", 3),
+    ("MetaRow.clock", 3),
     ("MetaRow.restore_hold", 3),
     ("ReportSpec.saved", 3),
     ("Site.saved_reports", 3),
@@ -174,7 +175,7 @@ macro_rules! variants {
             }
         };)*
 
-        pub(super) const VARIANTS: &[(&str, u32)] = &[("MetaRow.clock", 3),$($($(
+        pub(super) const VARIANTS: &[(&str, u32)] = &[$($($(
             (concat!(stringify!($owner), "::", variants!(@name $($stored)? $variant)), $level),
         )+)+)*];
     };
@@ -246,16 +247,11 @@ variants! {
     crate::conversation::ReopenCause as ReopenCause { 3: Reply Bounce Snooze Timeout Assigned; }
     crate::conversation::ConversationAction as ConversationAction {
         2: Accept Decline Send Draft ToQueue ToAgent Link Close Leave Rate Retry Dismiss Delete;
-        3: Readdress;
-        3: Pending Snooze Resume Assign Merge Spam;
-        3: Script;
+        3: Readdress Pending Snooze Resume Assign Merge Spam Script;
     }
     crate::conversation::ConversationChange as ConversationChange {
         2: Receive Start Act Sms Cursor Claim Settle Receipt Upload;
-        3: Rejected Bounced;
-        3: MailImport;
-        3: Presence;
-        3: ReserveUpload CompleteUpload AbortUpload;
+        3: Rejected Bounced MailImport Presence ReserveUpload CompleteUpload AbortUpload;
     }
     crate::conversation::Participant as ChatParticipant { 3: Agent Visitor; }
     crate::conversation::Medium as Medium { 2: Chat Sms Connector Email Fax; }
@@ -301,8 +297,7 @@ variants! {
         1: Refused NoAgent SignedOut Ready Paused WrapUp ChooseOutcome NoPhone InCall Afterwards
            Outcome HelpCalled NoLastCaller Waiting ForwardsTo ForwardEnded ForwardsEnded Silent
            Rings Name Digits;
-        3: FollowMe;
-        3: NightModeOn NightModeOff ParkingSlot;
+        3: FollowMe NightModeOn NightModeOff ParkingSlot;
     }
     crate::ivr::flow::MenuAnswer as MenuAnswer {
         1: Silence Key Digits Code Found Unknown Unchecked;
@@ -318,11 +313,9 @@ variants! {
         1: Waiting CallbackKept CallerLeft Closed PinAsked PinWrong PinRefused RoomFull SoundMissing
            NotCalled;
         2: NoAgent OptOutOffer OptedOut;
-        3: ConfirmCall;
-        3: TargetFailed CallFailed InvalidExtension DirectorySearch DirectoryChoice DirectoryNoMatch
-           DirectoryNoMore;
-        3: EchoIntro ModeratorPinAsked RoomWaiting RoomLocked RoomUnlocked Muted Unmuted
-           AllMuted AllUnmuted RemovedFromRoom RoomEnded;
+        3: ConfirmCall TargetFailed CallFailed InvalidExtension DirectorySearch DirectoryChoice
+           DirectoryNoMatch DirectoryNoMore EchoIntro ModeratorPinAsked RoomWaiting RoomLocked
+           RoomUnlocked Muted Unmuted AllMuted AllUnmuted RemovedFromRoom RoomEnded;
     }
     crate::ivr::speech::CallFailure as CallFailure { 3: Busy Unavailable Other; }
     crate::ivr::speech::Language as Language { 1: En Zh; 2: Pack; }
@@ -472,9 +465,8 @@ variants! {
         2: UserAdd UserChange Review SiteRollback LocalCallEnded Block Unblock Shifts OutageStart
            OutageEnd Target SyntheticDay Fax Conversation WebCallback SecretSet DeadLetters Alarms
            AgentLoan Acknowledge RecordingArchived Transcript TrainingCall ArchivePurged;
-        3: BotRecovered ClockStep ConfirmDate Jobs;
-        3: NodeRepair RestoreHold SipPasswordReset;
-        3: VoicemailPinReset VoicemailScreened;
+        3: BotRecovered ClockStep ConfirmDate Jobs NodeRepair RestoreHold SipPasswordReset
+           VoicemailPinReset VoicemailScreened;
     }
     crate::state::command::SyncUpdate as CopyNote { 1: Wanted Failed; }
     crate::state::command::CrmChange as CrmChange {
@@ -488,15 +480,13 @@ variants! {
         1: LegAnswered LegEnded LegHeld Confirmed KeyPressed LegSilent Introduced Referred Dialled
            PinTyped MenuAnswered DigitsTyped SoundKept LegMedia LegHeard SoundMissing;
         2: Amd Bot;
-        3: Admitted Carrier NewPin;
-        3: HungUpDuring ModeratorPinTyped AbandonMessageStarted;
+        3: Admitted Carrier NewPin HungUpDuring ModeratorPinTyped AbandonMessageStarted;
     }
     crate::state::command::RecordingChange as RecordingChange { 1: Review Hold Remove; }
     crate::state::command::Rejection as Refusal {
         1: Unreadable Stale Forgotten NotFound OutOfOrder TooManyContacts Conflict Unauthorized
            NobodyDue CallersWait;
-        3: FollowMe;
-        3: DialHeld List NoBotDestination Quarantined;
+        3: FollowMe DialHeld List NoBotDestination Quarantined;
     }
     crate::state::command::Reply as Reply {
         1: Done Call CallRefused Registered Site Refused Customer Import More Token AdminRenewed
