@@ -1,13 +1,11 @@
 //! Attachments are uploaded before the message that names them, and belong to one conversation.
 
-use crate::conversation::{
-    Attachment, AttachmentRow, ConversationRow, Message, MessageContent, keys, read,
-};
+use crate::conversation::{Attachment, AttachmentRow, ConversationRow, MessageContent, keys, read};
 use crate::ids::{AttachmentId, BlobId, InteractionId};
 use crate::limits;
 use crate::ports::{Rows, Table};
 use crate::state::command::Rejection;
-use crate::state::{State, Wake, decode_row};
+use crate::state::{State, Wake};
 
 impl State {
     /// The row has no file name yet, because an erasure could not find it.
@@ -197,22 +195,6 @@ impl State {
                 self.delete_attachment(rows, &stored);
             }
         }
-    }
-
-    /// Deletes the original of a message that an erasure has redacted, since it still has the full text.
-    pub(crate) fn erase_original(&mut self, rows: &mut dyn Rows, key: &[u8]) -> Option<()> {
-        let mut message: Message = decode_row(&rows.get(Table::ConversationMessage, key)?)?;
-        let stored = read::attachment(rows, message.content.original.take()?.id)?;
-        let mut row = self.load_conversation(rows, message.id.conversation)?;
-        self.writer(rows)
-            .put(Table::ConversationMessage, key, &message);
-        self.delete_attachment(rows, &stored);
-        let account = self.account_row(&row.tenant, &row.account);
-        for total in [&mut account.attachment_bytes, &mut row.attachment_bytes] {
-            *total = total.saturating_sub(stored.file.bytes);
-        }
-        self.save_redacted_conversation(rows, row);
-        Some(())
     }
 
     pub(crate) fn delete_attachment(&mut self, rows: &mut dyn Rows, stored: &AttachmentRow) {

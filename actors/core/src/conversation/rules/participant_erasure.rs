@@ -1,21 +1,23 @@
 //! Deletes the files of a message that an erasure has redacted.
 
 use crate::conversation::{Attachment, Message, MessageContent, MessageId, keys, read};
+use crate::encoding::encode_row;
 use crate::ports::{Rows, Table};
 use crate::state::{State, decode_row};
 
 impl State {
-    /// Deletes the files that only `before` has, and removes them from forwards and the draft.
+    /// Deletes the files that only `before` has, also from forwards and the draft. The original is always removed from
+    /// `redacted`, since it has the full text.
     pub(crate) fn erase_message_files(
         &mut self,
         rows: &mut dyn Rows,
         before: &[u8],
-        after: &[u8],
+        redacted: &mut Vec<u8>,
     ) -> Option<()> {
-        let (before, after) = (
-            decode_row::<Message>(before)?,
-            decode_row::<Message>(after)?,
-        );
+        let before: Message = decode_row(before)?;
+        let mut after: Message = decode_row(redacted)?;
+        after.content.original = None;
+        *redacted = encode_row(&after);
         let mut row = self.load_conversation(rows, before.id.conversation)?;
         let is_erased = |file: &Attachment| {
             let has = |content: &MessageContent| content.files().any(|one| one.id == file.id);

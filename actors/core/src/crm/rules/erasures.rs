@@ -403,7 +403,7 @@ impl State {
                     self.erase_row(rows, table, (key, &value));
                     counts.others += 1;
                 }
-                ErasureAction::Becomes(erased) => {
+                ErasureAction::Becomes(mut erased) => {
                     self.count_erased(table).redacted += 1;
                     if table == Table::Customer {
                         self.rename(rows, &value, &erased);
@@ -412,13 +412,10 @@ impl State {
                         self.reindex_lead(rows, &value, &erased);
                     }
                     if table == Table::ConversationMessage && self.has_level(3) {
-                        self.erase_message_files(rows, &value, &erased);
+                        self.erase_message_files(rows, &value, &mut erased);
                     }
                     let record = (table == Table::Cdr).then(|| decode_row::<CdrRow>(&erased));
                     self.writer(rows).put_bytes(table, key, erased);
-                    if table == Table::ConversationMessage {
-                        self.erase_original(rows, key);
-                    }
                     let record = record.flatten().filter(|record| record.is_erased);
                     let Some(record) = record else {
                         counts.others += 1;
