@@ -58,10 +58,28 @@ fn conversations(client: &Client, path: &str) -> Result<Vec<api::Conversation>, 
 
 fn transcript(client: &Client, path: &str) -> Result<Transcript, Failure> {
     let conversation: api::Conversation = client.get(path)?;
-    let after = conversation.messages.saturating_sub(limits::MESSAGES_SHOWN);
+    // After a merge, the latest messages may be on any page.
+    let is_merged = conversation.merges > 0;
+    let mut after = match is_merged {
+        true => 0,
+        false => conversation.messages.saturating_sub(limits::MESSAGES_SHOWN),
+    };
+    let mut messages: Vec<api::ConversationMessage> = Vec::new();
+    while after < conversation.messages {
+        let page = client.call(
+            ops::interaction_transcript(&conversation.id)
+                .param("after", after)
+                .param("limit", 40),
+        )?;
+        after = page.last().map_or(u32::MAX, |message| message.seq);
+        messages.extend(page);
+    }
+    if is_merged {
+        messages.sort_by(|one, other| one.at.cmp(&other.at));
+    }
+    let shown = usize::try_from(limits::MESSAGES_SHOWN).unwrap_or(usize::MAX);
     Ok(Transcript {
-        messages: client
-            .call(ops::interaction_transcript(&conversation.id).param("after", after))?,
+        messages: messages.split_off(messages.len().saturating_sub(shown)),
         // Not every role may read routing decisions.
         offers: client
             .call(ops::call_why(&conversation.id))

@@ -46,6 +46,10 @@ pub struct Conversation {
     pub reopened: Option<String>,
     /// The conversation that has its messages.
     pub merged_into: Option<String>,
+    /// The number of conversations merged into it. Their messages are appended, so sort by `at` for display.
+    #[serde(default)]
+    #[schema(required)]
+    pub merges: u32,
     /// Added to its score in the queue.
     #[serde(default)]
     #[schema(required)]

@@ -46,9 +46,10 @@ pub fn recent<'r>(
             },
         )
     };
+    let moved = row.merged.len() * limits::MERGED_MESSAGES as usize;
     let mut order: Vec<u32> = (1..=row.messages)
         .rev()
-        .take(limits::PARTICIPANT_MESSAGES)
+        .take(limits::PARTICIPANT_MESSAGES + moved)
         .collect();
     // A merge appends messages that may be older.
     if !row.merged.is_empty() {
@@ -56,6 +57,7 @@ pub fn recent<'r>(
     }
     order
         .into_iter()
+        .take(limits::PARTICIPANT_MESSAGES)
         .filter_map(load)
         .filter(|message| !matches!(message.sender, MessageSender::Note(_)))
 }

@@ -364,6 +364,9 @@ fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
         }
         messages.extend(page);
     }
+    if fields.get("merges").is_some_and(|count| *count != 0) {
+        messages.sort_by(|one, other| one.at.cmp(&other.at));
+    }
     match session.output {
         Output::Json => {
             fields.insert("transcript".to_owned(), json!(messages));

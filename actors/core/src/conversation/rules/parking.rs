@@ -236,11 +236,9 @@ impl State {
         if row.reopened != Some(ReopenCause::Bounce) {
             return;
         }
-        let later = read::messages(rows, row.id, seq, limits::CONVERSATION_BATCH);
-        if later.len() < limits::CONVERSATION_BATCH
-            && later
-                .iter()
-                .all(|message| message.sender != MessageSender::Customer)
+        let latest = participants::recent(rows, row)
+            .find(|one| one.id.seq == seq || one.sender == MessageSender::Customer);
+        if latest.is_some_and(|one| one.id.seq == seq)
             && (row.is_active() || self.park_conversation(row, None).is_ok())
         {
             // A resent forward answers nobody.

@@ -219,3 +219,23 @@ fn erasing_a_participant_keeps_the_conversation() {
         .collect();
     assert_eq!(texts, ["broken", "[erased]", "Hello"]);
 }
+
+#[test]
+fn a_reply_answers_the_latest_mail_after_a_merge() {
+    let (mut world, older) = complaint();
+    world.in_bulk(|world| {
+        for _ in 1..strowger_core::limits::MERGED_MESSAGES {
+            receive(world, mail(ANNA, &[HELP, BEN], "still broken"));
+        }
+    });
+    world.advance(1_000);
+    let mut latest = mail(ANNA, &[HELP, SUPPLIER], "any news?");
+    latest.thread.clear();
+    let id = receive(&mut world, latest);
+    act(&mut world, older, "", Act::Merge(id));
+    let (_, cc) =
+        participants::reply_recipients(&world.copy.rows, &help_desk(), &row(&world, id), None);
+    assert_eq!(cc, [SUPPLIER]);
+    let sent = send(&mut world, id, MailEnvelope::default()).expect("sent");
+    assert_eq!(sent.content.envelope.parent.map(|id| id.seq), Some(1));
+}

@@ -107,6 +107,7 @@ export type Conversation = {
   handle_ms: number;
   id: string;
   merged_into: string | null;
+  merges: number;
   messages: number;
   name: string;
   note: string;

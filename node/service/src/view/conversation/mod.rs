@@ -48,6 +48,7 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
         snoozed_until: row.snoozed_until().map(TimeMs::rfc3339),
         reopened: row.reopened.map(|cause| cause.as_str().to_owned()),
         merged_into: text(row.merged_into),
+        merges: u32::try_from(row.merged.len()).unwrap_or(u32::MAX),
         priority: row.priority,
         offer_ends_at: visit
             .and_then(|visit| visit.offers.first())

@@ -86,7 +86,7 @@ function Audience(thread) {
 /** @param {Thread} thread */
 function Envelope(thread) {
   const { reply: { to, cc = [], forward, reply_to: parent }, defaults } = thread;
-  const latest = thread.messages.filter(({ sender, forwarded }) => sender === 'customer' && !forwarded).at(-1);
+  const latest = thread.chronological.filter(({ sender, forwarded }) => sender === 'customer' && !forwarded).at(-1);
   const isToCustomer = !forward && to?.join() === defaults?.to.join();
   const [hasCc, source] = [parseAddresses(cc).length > 0, thread.message(forward ?? parent)];
   return html`

@@ -10,7 +10,7 @@ const PAGE = 50;
 export const hasFailed = ({ status }) => status === 'failed' || status === 'unknown';
 
 export class MessageLog {
-  /** Consecutive messages, oldest first. @type {Message[]} */
+  /** Consecutive messages, by sequence number. @type {Message[]} */
   messages = [];
   /** @type {InteractionContext | null} */
   context = null;
@@ -32,6 +32,11 @@ export class MessageLog {
 
   get error() {
     return [...this.#loads.values()].find(({ error }) => error)?.error ?? '';
+  }
+
+  /** The messages by time. A merge appends older ones. */
+  get chronological() {
+    return this.row.merges ? [...this.messages].sort((a, b) => Date.parse(a.at) - Date.parse(b.at)) : this.messages;
   }
 
   get lastSeq() {
@@ -68,17 +73,28 @@ export class MessageLog {
       const unsettled = this.#unsettled(progress !== this.#progress);
       // After a failover, the node may lag behind the one that listed the inbox.
       if (!(await this.#read(this.lastSeq || Math.max(0, count - PAGE), count))) return;
+      // After a merge, the latest message may be on any page.
+      if (this.row.merges) await this.#readEarlier(this.earlier);
       if (unsettled.length) await this.#read(unsettled[0] - 1, Math.max(...unsettled));
       [this.#revision, this.#progress] = [revision, progress];
     });
   }
 
   loadEarlier() {
-    return this.serialize('messages', async () => {
-      const limit = Math.min(PAGE, this.earlier);
-      if (limit) this.messages.unshift(...await this.fetchPage(this.earlier - limit, limit));
-      redraw();
-    });
+    return this.serialize('messages', () => this.#readEarlier(Math.min(PAGE, this.earlier)));
+  }
+
+  /** Large messages shorten a page, so it may take several. @param {number} count */
+  async #readEarlier(count) {
+    /** @type {Message[]} */
+    const read = [];
+    while (read.length < count) {
+      const page = await this.fetchPage(this.earlier - count + read.length, Math.min(PAGE, count - read.length));
+      if (!page.length) return;
+      read.push(...page);
+    }
+    this.messages.unshift(...read);
+    redraw();
   }
 
   /** @param {number} after @returns {Promise<Message[]>} */

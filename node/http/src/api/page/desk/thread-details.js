@@ -48,7 +48,7 @@ function WrapUp(thread) {
   const { local, context } = thread;
   const outcomes = context?.outcomes ?? [];
   // A colleague's handover note may be far below the top of a long e-mail.
-  const handover = thread.messages.filter(({ sender, author }) => sender === 'note' && author !== store.desk?.agent).at(-1);
+  const handover = thread.chronological.filter(({ sender, author }) => sender === 'note' && author !== store.desk?.agent).at(-1);
   return Panel('thread-wrap-up', say('work'), html`
     ${handover && html`<p id="handover" class="callout note small prose">${joined(handover.author_name ?? handover.author, handover.text.slice(0, 500))}</p>`}
     <textarea id="thread-note" rows="2" maxlength="500" aria-label=${say('internal_note')} placeholder=${say('internal_note')}

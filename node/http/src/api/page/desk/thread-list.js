@@ -57,7 +57,7 @@ function Item(desk, thread) {
             ${row.unanswered_at && html`<small title=${say('unanswered_for')}>${age(now(desk) - Date.parse(row.unanswered_at))}</small>`}
           </span>
           <span class="inline">
-            <small>${thread.hasDraft && html`<b>${say('draft')} </b>`}${row.subject || thread.messages.at(-1)?.text.slice(0, 60)}</small>
+            <small>${thread.hasDraft && html`<b>${say('draft')} </b>`}${row.subject || thread.chronological.at(-1)?.text.slice(0, 60)}</small>
             ${unread > 0 && html`<b class="chip client" title=${say('unread')}>${unread}</b>`}
           </span>
           ${row.snoozed_until && html`<small>${stateOf(row)}</small>`}

@@ -12,13 +12,13 @@ import { Button, Failure, html } from './ui.js';
 const anchors = new WeakMap();
 
 /** The message that a transcript opens at. @param {MessageLog} log */
-const anchorOf = ({ messages, row }) => (row.reopened === 'bounce' && messages.filter(hasFailed).at(-1))
+const anchorOf = ({ chronological: messages, row }) => (row.reopened === 'bounce' && messages.filter(hasFailed).at(-1))
   || messages.filter(({ sender }) => sender === 'customer' || sender === 'agent').at(-1);
 
 /** Follows new messages and resizing, unless the agent has scrolled elsewhere. @param {MessageLog} log @param {HTMLElement | null} list */
 function scrollToLatest(log, list) {
   if (!list?.clientHeight) return;
-  const [last, newest] = [anchors.get(list), log.messages.filter(({ sender }) => sender !== 'automatic').at(-1)];
+  const [last, newest] = [anchors.get(list), log.chronological.filter(({ sender }) => sender !== 'automatic').at(-1)];
   const size = `${list.clientHeight} ${list.scrollHeight}`;
   if (!newest || (last?.seq === newest.seq && last.size === size)) return;
   const isNew = last !== undefined && last.seq !== newest.seq;
@@ -53,7 +53,7 @@ export function Transcript(id, log, controls, footer) {
       onWheel=${unpin} onPointerDown=${unpin} onKeyDown=${unpin}>
       <div class="stack">
         ${log.earlier > 0 && Button(say('earlier_messages', { n: log.earlier }), () => log.loadEarlier(), { tone: 'link earlier' })}
-        ${log.messages.map((message) => h(Bubble, { key: message.seq, log, message, controls, version: version + authorOf(log, message) }))}
+        ${log.chronological.map((message) => h(Bubble, { key: message.seq, log, message, controls, version: version + authorOf(log, message) }))}
         ${footer}
       </div>
     </div>

@@ -153,7 +153,7 @@ async function loadReview(isCurrent) {
 /** @param {string} id */
 async function loadMessages(id) {
   const path = `/v1/interactions/${id}`;
-  const { messages: count } = await store.link.search(path);
+  const { messages: count, merges } = await store.link.search(path);
   /** @type {Message[]} */
   const all = [];
   while (all.length < count) {
@@ -161,7 +161,7 @@ async function loadMessages(id) {
     if (!page.length) break;
     all.push(...page);
   }
-  return all;
+  return merges ? all.sort((a, b) => Date.parse(a.at) - Date.parse(b.at)) : all;
 }
 
 /** @param {Review | null} review */
