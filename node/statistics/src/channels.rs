@@ -14,7 +14,8 @@ use strowger_core::statistics::tally::{QUARTER_MS, StatsCounters, Subject, permi
 use strowger_core::time::TimeMs;
 
 use super::{
-    Group, Rule, StatsGrouping, StatsInterval, StatsSource, bounds, scan, source, tenant_zone,
+    Group, Rule, StatsGrouping, StatsInterval, StatsSource, Waiting, bounds, scan, source,
+    tenant_zone,
 };
 use crate::visibility::Visibility;
 
@@ -99,8 +100,8 @@ fn rule(site: &Site, medium: Medium, queue: Option<&QueueName>) -> Rule {
     }
 }
 
-/// When each waiting conversation entered the queue, and whether it can still be accepted in time.
-pub(super) fn waiting(state: &State, group: &Group, now: TimeMs) -> Vec<(TimeMs, bool)> {
+/// When each waiting conversation entered the queue, and how it counts.
+pub(super) fn waiting(state: &State, group: &Group, now: TimeMs) -> Vec<(TimeMs, Waiting)> {
     let [(Subject::ChannelQueue(medium, queue), _)] = group.parts.as_slice() else {
         return Vec::new();
     };
@@ -113,7 +114,12 @@ pub(super) fn waiting(state: &State, group: &Group, now: TimeMs) -> Vec<(TimeMs,
         let target_ms = spec.map_or_else(|| AccountSpec::new(*medium).sl_ms, |spec| spec.sl_ms);
         // A revisit was not counted as offered, so the service level must not deduct it.
         let is_undecided = !row.counts.is_revisit && now.since(visit.entered_at) <= target_ms;
-        Some((visit.entered_at, is_undecided))
+        let one = Waiting {
+            all: 1,
+            in_time: u64::from(is_undecided),
+            returned: u64::from(row.counts.is_revisit),
+        };
+        Some((visit.entered_at, one))
     };
     state
         .conversations

@@ -356,12 +356,15 @@ struct Waiting {
     all: u64,
     /// Those of them who can still be answered within the target.
     in_time: u64,
+    /// Those of them that have returned to the queue, and are not offered again.
+    returned: u64,
 }
 
 impl Waiting {
     fn add(&mut self, other: Self) {
         self.all += other.all;
         self.in_time += other.in_time;
+        self.returned += other.returned;
     }
 }
 
@@ -396,14 +399,12 @@ fn sum(
             waiting.add(Waiting {
                 all: state.waiting_count(&queue),
                 in_time: u64::try_from(in_time).unwrap_or(u64::MAX),
+                returned: 0,
             });
         }
     }
-    for (_, is_in_time) in channels::waiting(state, group, now) {
-        waiting.add(Waiting {
-            all: 1,
-            in_time: u64::from(is_in_time),
-        });
+    for (_, one) in channels::waiting(state, group, now) {
+        waiting.add(one);
     }
     (sum, waiting)
 }
@@ -437,7 +438,7 @@ pub fn total(
 
 /// Counts as figures of the interface, without a name.
 fn shown(tally: &StatsCounters, waiting: Waiting, rule: Rule) -> CallStats {
-    let offered = tally.departures() + waiting.all;
+    let offered = tally.departures() + waiting.all - waiting.returned;
     let judged = offered.saturating_sub(waiting.in_time);
     let level = |formula| tally.service_level(formula, judged);
     let pause = |(reason, ms): (&String, &u64)| PauseTime {
@@ -669,9 +670,9 @@ fn source(
     let waiting = waiting.filter_map(|call| Some(call.visit.as_ref()?.entered_at));
     let mut waiting: Vec<TimeMs> = waiting.collect();
     if shares.values().all(ClientShare::is_current) {
-        for (entered, is_in_time) in channels::waiting(state, &group, now) {
+        for (entered, one) in channels::waiting(state, &group, now) {
             waiting.push(entered);
-            in_time.extend(is_in_time.then_some(entered));
+            in_time.extend((one.in_time > 0).then_some(entered));
         }
     }
     let mut source = StatsSource {

@@ -19,11 +19,23 @@ fn callers_within_target_do_not_lower_service_level() {
         ..StatsCounters::default()
     };
     for (all, in_time, level) in [(0, 0, 1_000), (2, 2, 1_000), (2, 1, 750), (3, 0, 500)] {
-        let figures = shown(&tally, Waiting { all, in_time }, rule);
+        let figures = shown(
+            &tally,
+            Waiting {
+                all,
+                in_time,
+                returned: 0,
+            },
+            rule,
+        );
         assert_eq!(figures.sl_permille, Some(level), "{all} wait");
         assert_eq!((figures.offered, figures.waiting), (3 + all, all));
     }
-    let rush = Waiting { all: 9, in_time: 9 };
+    let rush = Waiting {
+        all: 9,
+        in_time: 9,
+        returned: 0,
+    };
     assert_eq!(
         shown(&StatsCounters::default(), rush, rule).sl_permille,
         None

@@ -117,3 +117,50 @@ async fn an_agent_gets_the_name_of_a_conversations_owner() {
     assert_eq!(shown["owner_name"], "Ada", "{text}");
     bench.context.stop.cancel();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_merge_lowers_the_figures_but_no_metric() {
+    let bench = bench().await;
+    let site = format!(
+        "{SITE}{}",
+        ACCOUNT.replace("SERVER", &bench.address.to_string())
+    );
+    ok(&bench, "POST", "/v1/site", upload(&site, &[], false)).await;
+    for text in ["one", "two"] {
+        let change = Box::new(ConversationChange::Receive(InboundMessage {
+            account: "email:help".into(),
+            from: ConversationParty {
+                address: "anna@a.example".to_owned(),
+                ..ConversationParty::default()
+            },
+            content: MessageContent::text(text),
+            ..InboundMessage::default()
+        }));
+        let tenant = bench.context.tenant();
+        crate::privacy::proposed(&bench, Command::Conversation { tenant, change }).await;
+    }
+    let list = bench.get("/v1/interactions").await;
+    let (source, target) = (text_at(&list, "/0/id"), text_at(&list, "/1/id"));
+    for (id, command) in [
+        (&source, json!({"type": "merge", "into": target})),
+        (&target, json!({"type": "pending"})),
+        (&target, json!({"type": "resume"})),
+    ] {
+        ok(
+            &bench,
+            "POST",
+            &format!("/v1/interactions/{id}/commands"),
+            command,
+        )
+        .await;
+        assert_eq!(bench.get("/v1/figures?of=channel").await[0]["offered"], 1);
+        let metrics = bench.ask("GET", "/metrics", None).await.2;
+        let offered = metrics
+            .lines()
+            .find(|line| line.starts_with("strowger_conversations_offered_total"));
+        assert!(
+            offered.is_some_and(|line| line.ends_with(" 2")),
+            "{offered:?}"
+        );
+    }
+}

@@ -7,7 +7,7 @@ use strowger_types::named_enum;
 
 use super::{ConversationPhase, ConversationRow, Medium};
 use crate::ids::{AgentId, HoursName, QueueName};
-use crate::statistics::tally::Subject;
+use crate::statistics::tally::{Fact, Subject};
 use crate::time::TimeMs;
 
 /// The agent who is responsible for a conversation, whether signed in or not.
@@ -41,7 +41,7 @@ named_enum! {
 pub struct ConversationCounts {
     /// The queues in which it counts as offered.
     pub queues: BTreeSet<QueueName>,
-    /// Its latest queue entry was a return to one of them.
+    /// Its latest queue entry does not count: it was a return to one of them, or was retracted.
     pub is_revisit: bool,
     /// An agent has accepted it.
     pub is_accepted: bool,
@@ -49,6 +49,12 @@ pub struct ConversationCounts {
     pub is_handled: bool,
     /// The interval and subjects that count its outcome. Not a `TimeMs`, because intervals ignore clock steps.
     pub outcome: Option<(u64, Vec<Subject>)>,
+    /// The same for its count as handled.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub handled: Option<(u64, Vec<Subject>)>,
+    /// The same for each queue entry and departure, so that spam and duplicates can be retracted.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub facts: Vec<(u64, Subject, Fact)>,
     /// The account's business hours, and their total closed time when the first response became due.
     pub closed_baseline: Option<(HoursName, u64)>,
 }

@@ -14,6 +14,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("ConversationRow.owner", 3),
     ("ConversationRow.priority", 3),
     ("ConversationRow.reopened", 3),
+    ("FigureRow.retracted", 3),
     ("HoursRow.closed", 3),
     ("ConversationRow.script", 3),
     ("AccountRow.mail_import", 3),

@@ -565,6 +565,9 @@ pub struct StatsRow {
     pub tally: StatsCounters,
     /// How fast the queue moves; `None` for agents.
     pub pace: Option<WaitEstimator>,
+    /// What was subtracted from `tally` as spam or duplicate. Metrics add it back, since a counter must not fall.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub retracted: Option<Box<StatsCounters>>,
 }
 
 impl StatsRow {
@@ -575,6 +578,7 @@ impl StatsRow {
             subject,
             tally: StatsCounters::default(),
             pace: None,
+            retracted: None,
         }
     }
 }

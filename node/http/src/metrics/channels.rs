@@ -1,8 +1,10 @@
 //! Metrics of digital channels, per queue and per account.
 
 use strowger_api::CallStats;
-use strowger_core::conversation::AccountRow;
+use strowger_core::conversation::{AccountRow, Medium};
+use strowger_core::ids::TenantId;
 use strowger_core::state::State;
+use strowger_core::statistics::tally::Subject;
 use strowger_core::time::TimeMs;
 use strowger_statistics::StatsGrouping;
 
@@ -32,7 +34,10 @@ const ACCOUNTS: [Metric<AccountRow>; 2] = [
 
 /// Appends them. They are cluster-wide, so every node reports the same values.
 pub fn append(out: &mut String, state: &State, now: TimeMs) {
-    let queues = strowger_statistics::live(state, StatsGrouping::Channel, now);
+    let mut queues = strowger_statistics::live(state, StatsGrouping::Channel, now);
+    for one in &mut queues {
+        add_retracted(state, one);
+    }
     for (name, help, value) in QUEUES {
         head(
             out,
@@ -69,4 +74,18 @@ pub fn append(out: &mut String, state: &State, now: TimeMs) {
             );
         }
     }
+}
+
+/// Adds spam and merged duplicates back, because Prometheus takes a falling counter for a restart.
+fn add_retracted(state: &State, one: &mut CallStats) -> Option<()> {
+    let (channel, queue) = one.name.split_once(':')?;
+    let subject = Subject::ChannelQueue(Medium::from_name(channel)?, queue.into());
+    let key = (TenantId::from(one.tenant.as_str()), subject);
+    let retracted = state.figures.get(&key)?.retracted.as_ref()?;
+    one.offered += retracted.entered;
+    one.answered += retracted.answered;
+    one.answered_in_target += retracted.answered_in_target;
+    one.abandoned += retracted.abandoned;
+    *one.handled.as_mut()? += retracted.handled;
+    Some(())
 }

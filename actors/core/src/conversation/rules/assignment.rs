@@ -68,7 +68,8 @@ impl State {
         self.backfill_counts(row);
         if self.has_level(3) && row.counts.queues.is_empty() {
             self.count_queue_entry(row);
-            self.count_queue_fact(row, Some(&agent), self.answered_now(row));
+            let answered = self.answered_now(row);
+            self.count_queue_fact(row, Some(&agent), answered);
         }
         self.activate_conversation(rows, row, agent);
     }
@@ -117,6 +118,7 @@ impl State {
             row.agents.insert(agent.clone());
             row.agent = Some(agent.clone());
         }
+        self.retract_spam(row);
         self.close_conversation(rows, row, CloseReason::Spam, None);
     }
 }

@@ -204,7 +204,8 @@ impl State {
         self.backfill_counts(row);
         if let Some(visit) = row.queue_entry() {
             row.wait_ms += self.meta.now.since(visit.entered_at);
-            self.count_queue_fact(row, Some(&agent), self.answered_now(row));
+            let answered = self.answered_now(row);
+            self.count_queue_fact(row, Some(&agent), answered);
         }
         let is_return = row.counts.is_accepted && row.agents.contains(&agent);
         self.end_handling(row);
@@ -277,7 +278,7 @@ impl State {
         let short_ms = self
             .queue_spec(&(row.tenant.clone(), row.queue.clone()))
             .map_or(0, |spec| spec.short_abandon_ms);
-        // Spam that a supervisor closes in the queue does not count against the service level.
+        // What a supervisor closes in the queue does not count against the service level.
         let short = reason != CloseReason::Abandoned || wait_ms < short_ms;
         let departure = match reason == CloseReason::Merged {
             true => self.answered_now(row),

@@ -55,8 +55,7 @@ impl State {
                 self.save_conversation(rows, stub);
             }
         }
-        self.backfill_counts(source);
-        self.backfill_counts(&mut target);
+        self.merge_counts(source, &mut target);
         absorb(&mut target, source);
         target.updated_at = self.meta.now;
         self.continue_merged(rows, source, &mut target);
@@ -66,6 +65,7 @@ impl State {
             [("into", Value::from(into.to_string()))],
         );
         self.close_conversation(rows, source, CloseReason::Merged, None);
+        target.counts.facts.append(&mut source.counts.facts);
         self.conversation_event("interaction.updated", &target, []);
         self.save_conversation(rows, target);
         Ok(())
@@ -118,7 +118,7 @@ impl State {
         if let Some(agent) = source.agent.clone().filter(|_| source.is_active()) {
             if !target.is_active() {
                 target.survey_pending = false;
-                self.activate_conversation(rows, target, agent);
+                self.take_up_conversation(rows, target, agent);
             }
         } else if source.is_parked() {
             let is_sooner = source
@@ -339,12 +339,6 @@ fn absorb(target: &mut ConversationRow, source: &mut ConversationRow) {
         target.unanswered_since = source.unanswered_since;
         target.counts.closed_baseline = source.counts.closed_baseline.take();
     }
-    target
-        .counts
-        .queues
-        .extend(source.counts.queues.iter().cloned());
     target.survey_sent |= source.survey_sent;
-    target.counts.is_handled |= source.counts.is_handled;
-    target.counts.is_accepted |= source.counts.is_accepted;
     target.agent = target.agent.take().or_else(|| source.agent.clone());
 }

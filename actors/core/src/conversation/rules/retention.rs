@@ -67,12 +67,12 @@ impl State {
         account.attachment_bytes = account
             .attachment_bytes
             .saturating_sub(row.attachment_bytes);
-        if row.queue_entry().is_some() {
+        if row.queue_entry().is_some() && !row.counts.is_revisit {
             let fact = Fact::Abandoned {
                 in_target: false,
                 short: true,
             };
-            self.count_queue_fact(row, None, fact);
+            self.count_conversation(row, None, |tally| tally.record(fact));
         }
         for merged in row.merged.keys() {
             if let Some(stub) = read::closed_conversation(rows, *merged) {

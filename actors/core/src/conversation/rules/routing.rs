@@ -311,7 +311,7 @@ impl State {
                 until: now.plus(accept_ms),
             });
         }
-        self.count_queue_fact(&row, Some(&found.agent), Fact::Offered);
+        self.count_queue_fact(&mut row, Some(&found.agent), Fact::Offered);
         self.conversation_event("interaction.offered", &row, []);
         if auto_accept {
             self.activate_conversation(rows, &mut row, found.agent);

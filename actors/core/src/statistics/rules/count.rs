@@ -31,6 +31,7 @@ type Quarter = (TenantKey<Subject>, TimeMs);
 #[derive(Debug, Default)]
 pub(crate) struct Intervals {
     pub(crate) tallies: BTreeMap<Quarter, StatsCounters>,
+    retracted: BTreeMap<Quarter, StatsCounters>,
     /// How many more calls have an outcome, or fewer.
     outcomes: BTreeMap<Quarter, BTreeMap<String, i64>>,
 }
@@ -48,6 +49,14 @@ impl StoredTable for Intervals {
             let mut tally: StatsCounters = writer.read(Table::Interval, &key).unwrap_or_default();
             tally.add(&counted);
             writer.put(Table::Interval, &key, &tally);
+        }
+        for ((subject, quarter), counted) in std::mem::take(&mut self.retracted) {
+            let key = interval_key(&subject.0, &subject.1, quarter);
+            let stored: Option<StatsCounters> = writer.read(Table::Interval, &key);
+            if let Some(mut tally) = stored {
+                tally.subtract(&counted);
+                writer.put(Table::Interval, &key, &tally);
+            }
         }
         for ((subject, quarter), changes) in std::mem::take(&mut self.outcomes) {
             let table = Table::IntervalOutcome;
@@ -121,6 +130,23 @@ impl State {
                     .or_default(),
             );
         }
+    }
+
+    /// Undoes a change in the live tally and in the quarter of `at`.
+    pub(crate) fn retract_count(
+        &mut self,
+        subject: TenantKey<Subject>,
+        at: TimeMs,
+        change: impl Fn(&mut StatsCounters),
+    ) {
+        let mut counted = StatsCounters::default();
+        change(&mut counted);
+        if let Some(row) = self.figures.get_mut(&subject) {
+            row.tally.subtract(&counted);
+            row.retracted.get_or_insert_default().add(&counted);
+        }
+        let quarter = self.intervals.retracted.entry((subject, quarter_of(at)));
+        quarter.or_default().add(&counted);
     }
 
     /// A subject, after the current client's share of it.

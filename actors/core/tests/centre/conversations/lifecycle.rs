@@ -64,7 +64,13 @@ fn draft(world: &World, id: InteractionId) -> Option<String> {
 
 /// Offered, accepted in time, abandoned and handled.
 fn counts(world: &World) -> [u64; 4] {
-    let sum = tally(world, Medium::Email, "support");
+    let mut sum = StatsCounters::default();
+    for (_, quarter) in world.quarters(&Subject::ChannelQueue(Medium::Email, "support".into())) {
+        sum.add(&quarter);
+    }
+    let live = tally(world, Medium::Email, "support");
+    sum.wait_max_ms = live.wait_max_ms;
+    assert_eq!(sum, live);
     [
         sum.entered,
         sum.answered_in_target,
@@ -282,7 +288,7 @@ fn a_merge_moves_messages_files_drafts_and_threads() {
     act(&mut world, target, "amy", close());
     assert_eq!(
         (counts(&world), timeline(&world, "ann").len()),
-        ([2, 2, 0, 1], 1)
+        ([1, 1, 0, 1], 1)
     );
     erasure::erase_as_previewed(&mut world, "ann");
     assert_eq!(rows_of(&world.copy.rows, &TABLES), Vec::new());
@@ -326,10 +332,7 @@ fn spam_is_not_handled_until_it_is_undone() {
     let id = mail(&mut world, ANN, "offer");
     act(&mut world, id, "amy", Act::Accept);
     act(&mut world, id, "amy", Act::Spam);
-    assert_eq!(
-        (counts(&world), timeline(&world, "ann").len()),
-        ([1, 1, 0, 0], 0)
-    );
+    assert_eq!((counts(&world), timeline(&world, "ann").len()), ([0; 4], 0));
     act(&mut world, id, "amy", Act::Resume);
     skip(&mut world, HOUR_MS);
     assert_eq!(status(&world, id), "active amy");
@@ -378,4 +381,63 @@ fn first_response_excludes_closed_hours() {
     let counted = tally(&world, Medium::Email, "support").first_response_ms;
     assert!(counted.abs_diff(4 * HOUR_MS) < 60_000, "{counted}");
     assert_eq!(row(&world, id).first_response_ms, Some(counted));
+}
+
+/// Has Amy take a mail and close it with an outcome.
+fn resolve(world: &mut World, id: InteractionId) {
+    let outcome = cases::house().outcomes_for(None).next().cloned();
+    act(world, id, "", Act::ToAgent("amy".into()));
+    act(
+        world,
+        id,
+        "amy",
+        Act::Close {
+            outcome,
+            note: String::new(),
+        },
+    );
+}
+
+fn outcome_count(world: &World) -> u64 {
+    let quarters = world.outcomes(&Subject::ChannelQueue(Medium::Email, "support".into()));
+    quarters
+        .iter()
+        .flat_map(|(_, one)| one.calls.values())
+        .sum()
+}
+
+#[test]
+fn merged_mails_count_once_in_either_direction() {
+    for (resolved, source) in [(0, 0), (0, 1), (1, 0), (1, 1), (2, 0), (2, 1)] {
+        let mut world = World::at_work(&["amy"]);
+        configure(&mut world, with_accounts(cases::house()));
+        let ids = [0, 1].map(|n| {
+            let id = mail(&mut world, ANN, &n.to_string());
+            if n < resolved {
+                resolve(&mut world, id);
+                skip(&mut world, HOUR_MS);
+            }
+            id
+        });
+        let target = ids[1 - source];
+        act(&mut world, ids[source], "", Act::Merge(target));
+        assert_eq!(counts(&world)[0], 1);
+        resolve(&mut world, target);
+        assert_eq!((counts(&world), outcome_count(&world)), ([1, 1, 0, 1], 1));
+        let quarters = world.quarters(&Subject::ChannelQueue(Medium::Email, "support".into()));
+        assert_eq!((quarters[0].1.entered, quarters[0].1.handled), (1, 1));
+        act(&mut world, target, "", Act::Spam);
+        assert_eq!((counts(&world), outcome_count(&world)), ([0; 4], 0));
+    }
+}
+
+#[test]
+fn queued_spam_is_neither_offered_nor_abandoned() {
+    let mut world = staffed(&[]);
+    let id = mail(&mut world, ANN, "offer");
+    skip(&mut world, HOUR_MS);
+    act(&mut world, id, "", Act::Spam);
+    assert_eq!(counts(&world), [0; 4]);
+    act(&mut world, id, "", Act::Resume);
+    assert_eq!(counts(&world), [1, 0, 0, 0]);
 }
