@@ -286,6 +286,9 @@ pub struct Inbox {
     /// A desktop or API client follows it, which chat offers require.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_connected: bool,
+    /// The agent took chats below feature level 3, possibly through a program that reports no presence.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_assumed: bool,
     /// When the last one was offered.
     pub offered_at: TimeMs,
     /// The number of that offer.

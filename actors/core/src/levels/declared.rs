@@ -74,6 +74,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("AgentSpec.assume_inbox", 3),
     ("ChatSpec.pictures_per_chat", 3),
     ("ConversationRow.gone_at", 3),
+    ("Inbox.is_assumed", 3),
     ("Inbox.is_connected", 3),
     ("Codes.follow_me", 3),
     ("ForwardingRow.follow_me", 3),

@@ -56,6 +56,18 @@ fn staffed(agents: &[&str]) -> World {
     world
 }
 
+/// Amy at work, before the upgrade.
+fn at_level_2() -> World {
+    let mut world = World::empty();
+    for node in 1..=3 {
+        world.node_up(node, 1);
+    }
+    world.propose(Command::Raise { level: 2 });
+    world.apply_site(with_accounts(site()), 0);
+    world.sign_in("amy");
+    world
+}
+
 fn attempt(world: &mut World, change: Change) -> Result<ConversationReply, String> {
     match world.propose(Command::Conversation {
         tenant: tenant(),

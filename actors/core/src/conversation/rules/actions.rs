@@ -132,7 +132,11 @@ impl State {
         }
         let is_saved = !matches!(action, Action::Delete);
         self.apply_conversation_action(rows, &mut row, agent.as_ref(), action)?;
-        let key = agent.map(|agent| (tenant, agent)).filter(|key| {
+        let key = agent.map(|agent| (tenant, agent));
+        if let Some(key) = key.as_ref().filter(|_| row.is_live_chat()) {
+            self.end_assumed_inbox(key);
+        }
+        let key = key.filter(|key| {
             self.agents
                 .get(key)
                 .is_some_and(|agent| agent.inbox.missed > 0)

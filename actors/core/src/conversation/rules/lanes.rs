@@ -22,6 +22,7 @@ impl State {
         medium != Medium::Chat
             || !self.has_level(3)
             || agent.inbox.is_connected
+            || agent.inbox.is_assumed
             || spec().is_some_and(|spec| spec.assume_inbox)
     }
 

@@ -5,6 +5,7 @@ use crate::ids::{AgentId, InteractionId, TenantId};
 use crate::ports::Rows;
 use crate::state::command::Rejection;
 use crate::state::{State, TenantKey};
+use crate::statistics::tally::Subject;
 
 impl State {
     /// True if web chat is configured, or has been used.
@@ -59,17 +60,36 @@ impl State {
         }
     }
 
-    /// Keeps chat online when level 3 is activated. Inboxes that no node reports then time out.
+    /// Keeps chat online when level 3 is activated. Only the inboxes of agents who never took a chat can then time out.
     pub(crate) fn presume_inboxes_connected(&mut self) {
-        let agents = self
-            .agents
-            .values()
-            .filter(|agent| agent.signed_in && self.uses_chat());
-        let keys: Vec<_> = agents
-            .map(|agent| (agent.tenant.clone(), agent.id.clone()))
+        let agents = self.agents.iter().filter(|_| self.uses_chat());
+        let agents: Vec<_> = agents
+            .map(|(key, agent)| (key.clone(), agent.signed_in))
             .collect();
-        for key in keys {
-            self.set_inbox_connected(&key, true);
+        for (key, is_signed_in) in agents {
+            let chats = (
+                key.0.clone(),
+                Subject::ChannelAgent(Medium::Chat, key.1.clone()),
+            );
+            let took_chats = self
+                .figures
+                .get(&chats)
+                .is_some_and(|row| row.tally.answered + row.tally.messages_out > 0);
+            if took_chats && let Some(agent) = self.agents.get_mut(&key) {
+                agent.inbox.is_assumed = true;
+            } else if is_signed_in {
+                self.set_inbox_connected(&key, true);
+            }
+        }
+    }
+
+    /// An agent who works a chat while their inbox is connected has a client that reports presence.
+    pub(crate) fn end_assumed_inbox(&mut self, key: &TenantKey<AgentId>) {
+        let inbox = self.agents.get(key).map(|agent| &agent.inbox);
+        if inbox.is_some_and(|inbox| inbox.is_assumed && inbox.is_connected)
+            && let Some(agent) = self.agents.get_mut(key)
+        {
+            agent.inbox.is_assumed = false;
         }
     }
 

@@ -93,16 +93,29 @@ fn a_chat_blocks_calls_only_while_its_visitor_is_connected() {
 
 #[test]
 fn chat_stays_online_when_level_3_is_activated() {
-    let mut world = World::empty();
-    for node in 1..=3 {
-        world.node_up(node, 1);
-    }
-    world.propose(Command::Raise { level: 2 });
-    world.apply_site(with_accounts(site()), 0);
-    world.sign_in("amy");
+    let mut world = at_level_2();
     assert!(is_online(&world));
     world.propose(Command::Raise { level: 3 });
     assert!(is_online(&world));
     set(&mut world, Participant::Agent("amy".into()), false);
     assert!(!is_online(&world));
+}
+
+#[test]
+fn a_program_keeps_its_agents_chats_across_the_upgrade() {
+    let (mut world, amy) = (at_level_2(), Participant::Agent("amy".into()));
+    let first = write(&mut world, CHAT, "a");
+    act(&mut world, first, "", Act::Accept);
+    world.propose(Command::Raise { level: 3 });
+    // The program with Amy's token, the program while a supervisor watches her inbox, and her desktop.
+    for (actor, is_connected, stays_online) in
+        [("amy", false, true), ("", true, true), ("amy", true, false)]
+    {
+        let chat = write(&mut world, CHAT, &format!("{actor}{is_connected}"));
+        set(&mut world, amy.clone(), is_connected);
+        act(&mut world, chat, actor, Act::Accept);
+        act(&mut world, chat, actor, close());
+        set(&mut world, amy.clone(), false);
+        assert_eq!(is_online(&world), stays_online);
+    }
 }
