@@ -221,7 +221,8 @@ impl State {
         action: &Action,
     ) -> Result<(), Rejection> {
         let Some(agent) = agent else { return Ok(()) };
-        let was_last = row.closed().is_some() && row.agent.as_ref() == Some(agent);
+        let is_last = self.last_agent_of(row) == Some(agent);
+        let was_last = row.closed().is_some() && is_last;
         let is_owner = row.closed().is_none() && row.owner_id() == Some(agent);
         let is_allowed = match action {
             Action::Accept | Action::Decline => row.assignee() == Some(agent),
@@ -233,7 +234,7 @@ impl State {
             // The merge checks both conversations.
             Action::Merge(_) => true,
             // An autosave may arrive just after a close, transfer or sign-out.
-            Action::Draft(_) if self.has_level(3) && row.agent.as_ref() == Some(agent) => true,
+            Action::Draft(_) if self.has_level(3) && is_last => true,
             Action::ToAgent(to) if was_last => to == agent,
             _ => is_owner || row.is_active() && row.assignee() == Some(agent),
         };

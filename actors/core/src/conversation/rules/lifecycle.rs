@@ -122,17 +122,22 @@ impl State {
             .and_then(|tier| tier.own_agent_ms)
             .or(site.queues.get(&row.queue).map(|spec| spec.sticky_ms))
             .unwrap_or(0);
-        let tenures = self.tenures(&row.tenant);
-        let last = row
-            .agent
-            .as_ref()
-            .filter(|agent| tenures.has_custody_of(NameKind::Agent, agent.as_str(), row.id.0));
+        let last = self.last_agent_of(row);
         let (agent, sticky_ms) = match row.owner_id().or(last) {
             Some(agent) => (agent, sticky_ms.max(settings.accept_ms)),
             None => (customer?.preferred_agent()?, sticky_ms),
         };
         let is_working = self.conversation_pool(row)?.working.contains(agent);
         (is_new_work(row) && sticky_ms > 0 && is_working).then(|| (agent.clone(), sticky_ms))
+    }
+
+    /// The current or last agent, unless their ID has passed to somebody else.
+    pub(crate) fn last_agent_of<'r>(&self, row: &'r ConversationRow) -> Option<&'r AgentId> {
+        let tenures = self.tenures(&row.tenant);
+        row.agent.as_ref().filter(|agent| {
+            tenures.has_custody_of(NameKind::Agent, agent.as_str(), row.id.0)
+                || row.owner.is_some() && row.owner == self.ownership_for(row, agent)
+        })
     }
 
     /// An agent as the owner of a conversation; `None` if it can have none, or the agent was removed.

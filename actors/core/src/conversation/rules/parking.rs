@@ -41,9 +41,8 @@ impl State {
         }
         // It may have been accepted below level 3.
         if row.is_active() && row.owner.is_none() {
-            row.owner = row
-                .agent
-                .as_ref()
+            row.owner = self
+                .last_agent_of(row)
                 .and_then(|agent| self.ownership_for(row, agent));
         }
         let departure = self.answered_now(row);
@@ -87,10 +86,14 @@ impl State {
         row: &mut ConversationRow,
         is_idle: bool,
     ) {
-        let stays_open =
-            !is_idle || row.medium() == Medium::Email || read::draft(rows, row.id).is_some();
-        if !stays_open || self.park_conversation(row, None).is_err() {
-            self.close_conversation(rows, row, CloseReason::Idle, None);
+        let has_draft = read::draft(rows, row.id).is_some();
+        let stays_open = !is_idle || row.medium() == Medium::Email || has_draft;
+        if stays_open && self.park_conversation(row, None).is_ok() {
+            return;
+        }
+        match has_draft {
+            true => self.reopen_conversation(rows, row, Some(ReopenCause::Timeout)),
+            false => self.close_conversation(rows, row, CloseReason::Idle, None),
         }
     }
 

@@ -42,10 +42,10 @@ impl State {
             };
             row.due.take_if(|due| *due <= self.meta.now);
             let is_orphaned = self.drop_departed_owner(&mut row);
+            self.review_active(rows, &mut row);
             if row.is_parked() {
                 self.review_parked(rows, &mut row, is_orphaned);
             }
-            self.review_active(rows, &mut row);
             self.review_waiting(rows, &mut row);
             let is_sooner = self
                 .conversation_deadline(&row)

@@ -1,8 +1,13 @@
 //! Owners, parking, bounces, assignment, merges and spam, and that each conversation counts once.
 
 use strowger_core::conversation::{MessageId, ReopenCause, SendResult};
+use strowger_core::encoding::encode_row;
 use strowger_core::ids::AgentId;
-use strowger_core::limits::{ASSIGNMENT_MS, DAY_MS, PENDING_MS};
+use strowger_core::limits::{
+    ASSIGNMENT_MS, DAY_MS, OPEN_CONVERSATIONS, PARKED_CONVERSATIONS, PENDING_MS,
+    REOPENED_CONVERSATIONS,
+};
+use strowger_core::ports::Table;
 use strowger_core::site::AfterHoursAction;
 
 use super::messages::{TABLES, claim, with_file};
@@ -440,4 +445,118 @@ fn queued_spam_is_neither_offered_nor_abandoned() {
     assert_eq!(counts(&world), [0; 4]);
     act(&mut world, id, "", Act::Resume);
     assert_eq!(counts(&world), [1, 0, 0, 0]);
+}
+
+#[test]
+fn conversations_that_span_the_upgrade_count_once() {
+    let mut world = at_level_2();
+    let closed = mail(&mut world, ANN, "old");
+    act(&mut world, closed, "amy", Act::Accept);
+    world.advance(1_000);
+    act(&mut world, closed, "amy", close());
+    let active = answered(&mut world);
+    let [waiting, spam, duplicate] = ["a", "b", "c"].map(|thread| mail(&mut world, ANN, thread));
+    assert!(try_act(&mut world, active, "amy", Act::Pending).is_err());
+    world.propose(Command::Raise { level: 3 });
+    act(&mut world, spam, "", Act::Spam);
+    act(&mut world, duplicate, "amy", Act::Merge(active));
+    act(&mut world, active, "amy", Act::Pending);
+    assert_eq!(row(&world, active).owner_id(), Some(&"amy".into()));
+    for (id, thread) in [(waiting, "a"), (active, "order"), (closed, "old")] {
+        assert_eq!(mail(&mut world, ANN, thread), id);
+        act(&mut world, id, "amy", Act::Accept);
+        act(&mut world, id, "amy", close());
+    }
+    assert_eq!(counts(&world), [3, 3, 0, 3]);
+}
+
+#[test]
+fn a_reused_agent_id_inherits_no_conversation() {
+    let mut world = staffed(&["amy"]);
+    let draft = || Act::Draft(MessageContent::text("Dear Ann"));
+    let [closed, pending, unfinished] =
+        [("a", close()), ("b", Act::Pending), ("c", draft())].map(|(thread, last)| {
+            let id = mail(&mut world, ANN, thread);
+            for action in [Act::Accept, reply("Soon"), last] {
+                act(&mut world, id, "amy", action);
+            }
+            id
+        });
+    let mut smaller = with_accounts(site());
+    smaller.agents.remove(&AgentId::from("amy"));
+    configure(&mut world, smaller);
+    assert_eq!(
+        [pending, unfinished].map(|id| row(&world, id).state()),
+        ["pending", "waiting"]
+    );
+    configure(&mut world, with_accounts(site()));
+    world.sign_in("amy");
+    for (id, thread) in [(closed, "a"), (pending, "b")] {
+        for action in [Act::Resume, draft()] {
+            assert!(try_act(&mut world, id, "amy", action).is_err());
+        }
+        mail(&mut world, ANN, thread);
+        assert_eq!(status(&world, id), "waiting nobody_free");
+        assert_eq!(row(&world, id).owner, None);
+    }
+}
+
+/// Stores copies of an open conversation and restarts, which is much faster than receiving them.
+fn multiply(world: &mut World, id: InteractionId, copies: usize) {
+    let mut copy = row(world, id);
+    (copy.agent, copy.owner, copy.due) = (None, None, None);
+    copy.counts = Default::default();
+    let first = world.state(|state| state.conversations.len()) as u64 + (1 << 60);
+    for n in (first..).take(copies) {
+        copy.id = InteractionId(n);
+        world
+            .copy
+            .rows
+            .replace(Table::Conversation, &n.to_be_bytes(), encode_row(&copy));
+    }
+    (world.copy, world.check_every) = (Copy::restored(&world.copy.rows), 0);
+}
+
+#[test]
+fn the_open_limit_refuses_new_mail_before_replies() {
+    let mut world = staffed(&["amy"]);
+    for (thread, action) in [("a", close()), ("b", close()), ("parked", Act::Pending)] {
+        let id = mail(&mut world, ANN, thread);
+        act(&mut world, id, "", action);
+    }
+    let id = answered(&mut world);
+    multiply(
+        &mut world,
+        id,
+        OPEN_CONVERSATIONS + REOPENED_CONVERSATIONS - 2,
+    );
+    let admitted = ["new", "a", "b", "parked", "order"].map(|thread| {
+        let mut message = inbound(EMAIL, ANN, "Hello?");
+        message.thread.push(thread.to_owned());
+        attempt(&mut world, Change::Receive(message)).is_ok()
+    });
+    assert_eq!(admitted, [false, true, false, true, true]);
+}
+
+#[test]
+fn the_parked_limit_blocks_no_mail_and_buries_no_draft() {
+    let mut world = staffed(&["amy"]);
+    let parked = mail(&mut world, ANN, "parked");
+    act(&mut world, parked, "", Act::Pending);
+    multiply(&mut world, parked, PARKED_CONVERSATIONS - 1);
+    let (id, until) = (answered(&mut world), TimeMs(world.now + DAY_MS));
+    assert!(
+        try_act(&mut world, id, "amy", Act::Pending).is_err_and(|why| why.contains("close some"))
+    );
+    act(&mut world, parked, "", Act::Snooze(until));
+    act(
+        &mut world,
+        id,
+        "amy",
+        Act::Draft(MessageContent::text("Dear Ann")),
+    );
+    sign_out(&mut world, "amy");
+    assert_eq!(row(&world, id).state(), "waiting");
+    act(&mut world, parked, "", close());
+    act(&mut world, id, "", Act::Pending);
 }
