@@ -115,6 +115,13 @@ impl State {
         target: &mut ConversationRow,
     ) {
         let is_closed = target.closed().is_some();
+        if is_closed && source.closed().is_none() {
+            target.queue = source.queue.clone();
+            target.script = source.script.clone().or(target.script.take());
+            if !target.counts.queues.is_empty() {
+                target.counts.queues.insert(source.queue.clone());
+            }
+        }
         if let Some(agent) = source.agent.clone().filter(|_| source.is_active()) {
             if !target.is_active() {
                 target.survey_pending = false;
@@ -330,6 +337,7 @@ fn absorb(target: &mut ConversationRow, source: &mut ConversationRow) {
     if target.case.is_none() {
         (target.case, target.opened_case) = (source.case, source.opened_case);
     }
+    target.script = target.script.take().or_else(|| source.script.clone());
     target.priority = target.priority.max(source.priority);
     target.first_response_ms = target.first_response_ms.or(source.first_response_ms);
     if source
