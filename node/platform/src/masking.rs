@@ -10,6 +10,7 @@
 
 use std::borrow::Cow;
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
 use axum::body::{Body, Bytes, HttpBody, to_bytes};
@@ -18,6 +19,7 @@ use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt;
 use strowger_api as api;
 use strowger_core::call::{CallRow, LegRole};
+use strowger_core::crm::participant::address_spans;
 use strowger_core::ids::{AgentId, Extension, QueueName};
 use strowger_core::number::DIGITS_MIN;
 use strowger_core::security::access::Role;
@@ -208,25 +210,31 @@ impl Mask {
         out
     }
 
-    /// A customer without the name and the fields, if names are hidden.
-    pub fn redact_customer(&self, mut customer: api::Customer) -> api::Customer {
+    /// Hides a customer's value if names are hidden, or else its e-mail addresses if numbers are.
+    fn redact_value(&self, text: &mut String) {
         if self.hides_names() {
-            let fields = customer.fields.values_mut();
-            for text in fields.chain([&mut customer.name]) {
-                HIDDEN.clone_into(text);
+            HIDDEN.clone_into(text);
+        } else if !self.shows_numbers() {
+            for (span, shown) in masked_addresses(text).into_iter().rev() {
+                text.replace_range(span, &shown);
             }
+        }
+    }
+
+    /// Masks a customer's name and fields.
+    pub fn redact_customer(&self, mut customer: api::Customer) -> api::Customer {
+        for text in customer.fields.values_mut().chain([&mut customer.name]) {
+            self.redact_value(text);
         }
         customer
     }
 
-    /// The standing of a customer without the values, if names are hidden: they may be texts of the customer.
+    /// Masks the computed values, which may repeat the customer's fields.
     pub fn redact_profile(&self, standing: &mut api::ComputedProfile) {
-        if self.hides_names() {
-            let values = standing.values.iter_mut().map(|one| &mut one.value);
-            let known = standing.unconfirmed.iter_mut();
-            let known = known.filter_map(|one| one.value.as_mut());
-            values.chain(known).for_each(|text| HIDDEN.clone_into(text));
-        }
+        let values = standing.values.iter_mut().map(|one| &mut one.value);
+        let known = standing.unconfirmed.iter_mut();
+        let known = known.filter_map(|one| one.value.as_mut());
+        values.chain(known).for_each(|text| self.redact_value(text));
     }
 
     /// A record without its values, if names are hidden and it belongs to a customer.
@@ -270,14 +278,12 @@ impl Mask {
         task
     }
 
-    /// A version of a customer, record or case without its texts, if names are hidden.
+    /// Masks the texts of a version of a customer, record or case.
     pub fn redact_version(&self, mut version: api::PastVersion) -> api::PastVersion {
-        if self.hides_names() {
-            let changed = version.changes.iter_mut();
-            let changed = changed.flat_map(|one| [&mut one.before, &mut one.since]);
-            let texts = version.texts.values_mut().chain(changed.flatten());
-            texts.for_each(|text| HIDDEN.clone_into(text));
-        }
+        let changed = version.changes.iter_mut();
+        let changed = changed.flat_map(|one| [&mut one.before, &mut one.since]);
+        let texts = version.texts.values_mut().chain(changed.flatten());
+        texts.for_each(|text| self.redact_value(text));
         version
     }
 
@@ -291,7 +297,20 @@ impl Mask {
         if is_hidden_name || written == before || written == self.redact_text(before) {
             return before.to_owned();
         }
-        let (mut out, mut rest) = (String::with_capacity(before.len()), written);
+        let mut addressed = written.to_owned();
+        if !self.hides_names() {
+            for (span, shown) in masked_addresses(before) {
+                let restored =
+                    addressed.replacen(&shown, before.get(span.clone()).unwrap_or_default(), 1);
+                // Text around it must not turn it into something that is no longer masked.
+                if address_spans(&restored)
+                    .any(|found| restored.get(found) == before.get(span.clone()))
+                {
+                    addressed = restored;
+                }
+            }
+        }
+        let (mut out, mut rest) = (String::with_capacity(before.len()), addressed.as_str());
         let mut put_back = Vec::new();
         for Found { from, to } in self.numbers_in(before) {
             let number = &before[from..to];
@@ -456,6 +475,15 @@ impl Mask {
     }
 }
 
+/// The e-mail addresses in a text, each with its masked form.
+fn masked_addresses(text: &str) -> Vec<(Range<usize>, String)> {
+    let masked = address_spans(text).filter_map(|span| {
+        let (local, domain) = text.get(span.clone())?.rsplit_once('@')?;
+        (!local.is_empty()).then(|| (span, format!("{HIDDEN}@{domain}")))
+    });
+    masked.collect()
+}
+
 /// True for a call of an agent to the last caller: the exchange may have put the number in its place, and the
 /// agent never have seen it.
 fn is_called_again(state: &State, call: &CallRow) -> bool {
@@ -618,6 +646,19 @@ mod tests {
             "or 138 0013 8001"
         );
         assert_eq!(mask.restore_masked("****9999", before), "****9999");
+    }
+
+    #[test]
+    fn a_masked_address_survives_an_edit() {
+        let (mask, before) = (
+            mask(PrivacyLevel::LastFour),
+            "ann@a.example, ben@a.example, 13800138000",
+        );
+        let mut shown = before.to_owned();
+        mask.redact_value(&mut shown);
+        let edited = format!("{}!", mask.redact_text(&shown));
+        assert_eq!(edited, "****@a.example, ****@a.example, ****8000!");
+        assert_eq!(mask.restore_masked(&edited, before), format!("{before}!"));
     }
 
     #[test]

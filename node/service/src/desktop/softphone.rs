@@ -11,6 +11,7 @@ use strowger_api as api;
 use strowger_core::security::access::Author;
 use strowger_core::site::{Site, TurnSpec};
 use strowger_platform::fault::code;
+use strowger_platform::masking::MaskExempt;
 use strowger_platform::turn::ice_server;
 use strowger_platform::webrtc_login::{LASTS_MS, SoftphoneLogin};
 
@@ -153,7 +154,7 @@ pub async fn issue_credentials(
     reader: Reader,
     ConnectInfo(client): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
-) -> Result<Json<api::DeskPhone>, ApiError> {
+) -> Result<(axum::Extension<MaskExempt>, Json<api::DeskPhone>), ApiError> {
     let (context, bearer) = (&reader.context, &*reader);
     let (Author::Token(token), AccessScope::Agent(..) | AccessScope::Extension(_)) =
         (bearer.author, &bearer.scope)
@@ -177,7 +178,7 @@ pub async fn issue_credentials(
     // Pages begin at different addresses, so that each node has some.
     let first = usize::try_from(token.0).unwrap_or(0) % servers.len().max(1);
     servers.rotate_left(first);
-    Ok(Json(api::DeskPhone {
+    let phone = api::DeskPhone {
         extension: extension.to_string(),
         domain: site.domain.clone(),
         ice_servers: context.ice_servers(&site, extension.as_str()),
@@ -186,7 +187,9 @@ pub async fn issue_credentials(
         servers,
         ends_at: login.expires_at().rfc3339(),
         lasts_ms: LASTS_MS,
-    }))
+    };
+    // The expiry in a SIP or TURN login looks like a phone number.
+    Ok((axum::Extension(MaskExempt), Json(phone)))
 }
 
 #[cfg(test)]

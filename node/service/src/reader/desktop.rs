@@ -60,9 +60,7 @@ impl Reader {
         let (site, mask) = (rest.site(), self.mask.clone());
         let completing = read_blocking(&self.context, move |rows| {
             view::desktop::complete_desk(rows, &mut desk, rest, &mask);
-            if mask.hides_names() {
-                view::desktop::hide_names(&mut desk, &site, &mask);
-            }
+            view::desktop::mask_desk(&mut desk, &site, &mask);
             desk
         });
         let mut desk = completing.await?;

@@ -796,8 +796,19 @@ pub fn retain_visible_queues(
     (rest.number, rest.unknown, rest.may_meet) = (None, None, false);
 }
 
+/// Masks the customer's name and e-mail addresses. The response filter masks numbers.
+pub fn mask_desk(desk: &mut api::Desk, site: &Site, mask: &Mask) {
+    if let Some(card) = &mut desk.card {
+        card.customer = card.customer.take().map(|one| mask.redact_customer(one));
+        mask.redact_profile(&mut card.standing);
+    }
+    if mask.hides_names() {
+        hide_names(desk, site, mask);
+    }
+}
+
 /// Takes away from a desk the names of people outside; those of colleagues stay.
-pub fn hide_names(desk: &mut api::Desk, site: &Site, mask: &Mask) {
+fn hide_names(desk: &mut api::Desk, site: &Site, mask: &Mask) {
     let own = |name: &str| {
         let mut all = site.extensions.values();
         all.any(|spec| spec.name.as_deref() == Some(name))
@@ -813,11 +824,9 @@ pub fn hide_names(desk: &mut api::Desk, site: &Site, mask: &Mask) {
         last.name = last.name.take().filter(|name| own(name));
     }
     if let Some(card) = &mut desk.card {
-        card.customer = card.customer.take().map(|one| mask.redact_customer(one));
         for one in &mut card.candidates {
             HIDDEN.clone_into(&mut one.name);
         }
-        mask.redact_profile(&mut card.standing);
         current_customer::redact(&mut card.records);
         if !card.standing.unconfirmed.is_empty() {
             // Nobody can ask whether something is still right without seeing it.

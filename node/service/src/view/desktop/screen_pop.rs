@@ -93,9 +93,7 @@ pub fn screen_pop(
         card.cases = open_cases(rows, site, CaseList::Customer(customer.clone()), client);
         card.records = records_of_customer(rows, site, customer, client);
     }
-    if mask.hides_names() {
-        super::hide_names(&mut desk, site, mask);
-    }
+    super::mask_desk(&mut desk, site, mask);
     let mut agent_names = colleagues::names(site, &desk);
     agent_names.extend(
         row.agents

@@ -19,6 +19,7 @@ const SENT_LISTED = 5;
 /** How long a receipt or bounce is awaited. Later failures reach supervisors by alarm. */
 const RECEIPT_MS = 600_000;
 const ERASURE_POLL_MS = 10_000;
+const MASKED = /^\*{4}@\S+$/;
 const FAILURES = ['failed', 'unknown'];
 const UNLINKED = { customer: null, case: null, source: '' };
 
@@ -69,7 +70,9 @@ function recipient(channel) {
     customer?.fields.email,
     ...(customer?.numbers ?? []),
   ];
-  const to = known.find((address) => (channel === 'email' ? /^[^*]+@/.test(address ?? '') : isDiallable(address ?? null)));
+  const to = channel === 'email'
+    ? known.find((address) => /^[^*]+@/.test(address ?? '')) ?? customer?.fields.email?.match(MASKED)?.[0]
+    : known.find((address) => isDiallable(address ?? null));
   // A mere offer may leave the agent's scope, which would look like an erasure.
   const source = thread && !thread.isOffered ? thread.row.id : '';
   return to ? { to, customer: customer?.id, case: thread?.row.case ?? one?.id, source } : { to: '', ...UNLINKED };
@@ -86,8 +89,10 @@ async function submit(draft, files) {
   const attachments = [];
   for (const file of files) attachments.push((await upload('/v1/attachments', file)).id);
   const cc = parseAddresses([draft.cc ?? '']);
+  // Without `to`, the server takes the customer's address.
+  const to = MASKED.test(draft.to) ? '' : parseAddresses([draft.to]).join();
   const body = channel === 'email'
-    ? { ...draft, to: parseAddresses([draft.to]).join(), cc: cc.length ? cc : undefined, attachments }
+    ? { ...draft, to, cc: cc.length ? cc : undefined, attachments }
     : { ...draft, cc: undefined, subject: '' };
   const { interaction, seq } = await store.link.write('POST', '/v1/interactions', { ...body, source: undefined }, true);
   return `/v1/interactions/${interaction}/messages?after=${seq - 1}&limit=1`;

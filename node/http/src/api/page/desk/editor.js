@@ -76,9 +76,11 @@ function Audience(thread) {
   const [{ to = [], cc = [], forward, reply_to: parent }, customer] = [thread.reply, thread.row.address];
   const all = parseAddresses([...to, ...cc]);
   const others = all.length - 1;
+  const answered = thread.message(parent);
+  const isSideReply = answered?.forwarded && all.join() === answering(thread, answered, false).to.join();
   // A masked address cannot be told from others.
-  if (customer.startsWith('*') && (forward || parent || all[0] !== customer)) return null;
-  if (!all.some((one) => isSameAddress(one, customer))) return html`<span id="audience" class="chip consult">${Icon('lock')}${say('audience_side')}</span>`;
+  if (!isSideReply && customer.startsWith('*') && (forward || parent || all[0] !== customer)) return null;
+  if (isSideReply || !all.some((one) => isSameAddress(one, customer))) return html`<span id="audience" class="chip consult">${Icon('lock')}${say('audience_side')}</span>`;
   if (thread.message(forward)?.forwarded) return html`<span id="audience" class="chip error">${say('audience_discloses')}</span>`;
   return html`<span id="audience" class="chip">${say(others ? 'audience_copies' : 'audience_customer', { n: others })}</span>`;
 }

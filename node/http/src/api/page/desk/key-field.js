@@ -54,10 +54,12 @@ export function KeyFieldQuestion(desk) {
   const question = questionOf(desk);
   if (!question) return null;
   const { field, answer } = question;
+  // An edit of a masked value would be stored with its asterisks.
+  const editable = field.value?.includes('****') ? '' : field.value ?? '';
   return Panel('missing', say('key_missing'), html`
     ${field.choices?.length
       ? html`<p>${wording(field)}</p>`
-      : Field(INPUT, wording(field), answer.value?.value ?? field.value ?? '', (value) => answer.edit({ value }),
+      : Field(INPUT, wording(field), answer.value?.value ?? editable, (value) => answer.edit({ value }),
         { maxlength: 500, onBlur: redraw })}
     <p class="row">
       ${needsConfirmation(desk) && Button(say('key_confirm'), () => confirmField(desk), { key: 'j', icon: 'check' })}
