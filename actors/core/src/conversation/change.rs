@@ -98,6 +98,9 @@ pub struct OutboundMessage {
     pub case: Option<CaseId>,
     /// The campaign that sends it.
     pub campaign: Option<CampaignName>,
+    /// The queue of a new conversation, instead of the account's.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub queue: Option<QueueName>,
 }
 
 /// The result of an attempt to send.

@@ -22,6 +22,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("EmailSpec.rules", 3),
     ("EmailSpec.start_date", 3),
     ("Inbound.priority", 3),
+    ("Outbound.queue", 3),
     ("MessageContent.notices", 3),
     ("MessageContent.original", 3),
     ("Attempt.result", 3),

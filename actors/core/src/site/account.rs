@@ -56,6 +56,16 @@ pub struct AccountSpec {
 }
 
 impl AccountSpec {
+    /// Its own queue, then those of its rules.
+    pub fn queues(&self) -> impl Iterator<Item = &QueueName> {
+        let routed = self
+            .email
+            .rules
+            .iter()
+            .filter_map(|rule| rule.queue.as_ref());
+        std::iter::once(&self.queue).chain(routed)
+    }
+
     /// The defaults of a channel.
     pub fn new(medium: Medium) -> Self {
         let [accept_s, sl_s, reply_s, idle_s, reopen_s]: [u64; 5] = match medium {

@@ -492,6 +492,7 @@ fn a_fax_outlasts_an_outage() {
         customer: None,
         case: None,
         campaign: None,
+        queue: None,
     };
     let change = Box::new(ConversationChange::Start(fax));
     let Reply::Conversation(sent) = dialer.world.propose(Command::Conversation {

@@ -280,7 +280,7 @@ impl Reader {
         let accounts = site.accounts.iter().filter(|(_, account)| {
             agent
                 .queues(Some(spec))
-                .any(|queue| *queue == account.queue)
+                .any(|queue| account.queues().any(|own| own == queue))
         });
         let revisions: Vec<_> = rows
             .iter()

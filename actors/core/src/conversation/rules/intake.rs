@@ -211,7 +211,9 @@ impl State {
             .cloned()
         {
             Some(row) => row,
-            None => self.new_conversation(tenant, &new.account, None, (new.to, new.subject))?,
+            None => {
+                self.new_conversation(tenant, &new.account, new.queue, (new.to, new.subject))?
+            }
         };
         row.customer = row.customer.take().or(new.customer);
         row.opened_case &= new.case.is_none() || new.case == row.case;

@@ -370,5 +370,6 @@ pub(crate) fn compose(
         customer: task.customer.clone(),
         case: task.case,
         campaign: Some(task.campaign.clone()),
+        queue: None,
     })
 }

@@ -153,6 +153,11 @@ pub async fn start(
         ));
     }
     let outbound = OutboundMessage {
+        queue: site
+            .accounts
+            .get(&account)
+            .filter(|spec| spec.queue != queue)
+            .and(Some(queue)),
         account,
         to: ConversationParty {
             address,
@@ -169,7 +174,7 @@ pub async fn start(
     Ok(Json(reader.render_message(reader.send(outbound).await?)))
 }
 
-/// The account with this id and its queue, if it can send and the queue is one of the bearer's.
+/// The account with this id and the first of its queues that the bearer works for, if it can send.
 fn sending_account(
     reader: &Reader,
     site: &Site,
@@ -178,10 +183,16 @@ fn sending_account(
     let usable: Vec<_> = site
         .accounts
         .iter()
-        .filter(|(id, spec)| id.medium().has_outbox() && reader.works_for(site, &spec.queue))
+        .filter(|(id, _)| id.medium().has_outbox())
+        .filter_map(|(id, spec)| {
+            Some((
+                id,
+                spec.queues().find(|queue| reader.works_for(site, queue))?,
+            ))
+        })
         .collect();
     let found = usable.iter().find(|(id, _)| id.as_str() == name);
-    let found = found.map(|(id, spec)| ((*id).clone(), spec.queue.clone()));
+    let found = found.map(|&(id, queue)| (id.clone(), queue.clone()));
     found.ok_or_else(|| {
         ApiError::unknown_name(
             "sending account",
