@@ -420,6 +420,9 @@ pub struct ConversationBulkItem {
     pub id: String,
     /// The operation.
     pub command: ConversationCommand,
+    /// The last message that the agent has read. The command fails if an inbound message follows it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seen: Option<u32>,
 }
 
 /// The result of one command of a bulk request.

@@ -164,3 +164,75 @@ async fn a_merge_lowers_the_figures_but_no_metric() {
         );
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_masked_agent_of_a_rules_queue_writes_reads_and_closes() {
+    let bench = bench().await;
+    let account = ACCOUNT
+        .replace(
+            "smtp =",
+            "imap = 'imap://SERVER'\npassword_file = 'mail.secret'\nsmtp =",
+        )
+        .replace("SERVER", &bench.address.to_string())
+        .replace(
+            "queue = 'main'",
+            "queue = 'other'\nrules = [{subject = 'bill', queue = 'main'}]",
+        );
+    let site = format!("{SITE}[[queue]]\nname = 'other'\n{account}agent = 'last 4'\n");
+    ok(
+        &bench,
+        "POST",
+        "/v1/site",
+        upload(&site, &[("mail.secret", b"s3cret".as_slice())], false),
+    )
+    .await;
+    let customer = json!({"name": "Berg", "fields": {"email": "anna@a.example"}});
+    ok(&bench, "PUT", "/v1/customers/C1", customer).await;
+    let token = bench.token(json!({"role": "agent", "agent": "a1"})).await;
+    let agent = Some(token.as_str());
+    let (status, _, text) = bench.ask_as(agent, "POST", "/v1/desk/phone", None).await;
+    assert!(status == 200 && !text.contains('*'), "{text}");
+
+    let mail = json!({"account": "email:help", "to": "anna@a.example", "text": "Hello"});
+    let (status, first, text) = bench
+        .ask_as(agent, "POST", "/v1/interactions", Some(&mail))
+        .await;
+    assert_eq!(status, 200, "{text}");
+    let id = text_at(&first, "/interaction");
+    let path = format!("/v1/interactions/{id}");
+    assert_eq!(bench.get(&path).await["queue"], "main");
+    let change = Box::new(ConversationChange::Receive(InboundMessage {
+        account: "email:help".into(),
+        from: ConversationParty {
+            address: "anna@a.example".to_owned(),
+            ..ConversationParty::default()
+        },
+        content: MessageContent::text("One more thing"),
+        conversation: id.parse().ok(),
+        ..InboundMessage::default()
+    }));
+    let tenant = bench.context.tenant();
+    crate::privacy::proposed(&bench, Command::Conversation { tenant, change }).await;
+    let link = json!({"type": "link", "customer": "C1"});
+    for command in [link, json!({"type": "assign", "agent": "a1"})] {
+        ok(&bench, "POST", &format!("{path}/commands"), command).await;
+    }
+    let (_, desk, text) = bench
+        .ask_as(agent, "GET", &format!("{path}/desk"), None)
+        .await;
+    assert_eq!(
+        text_at(&desk, "/card/customer/fields/email"),
+        "****@a.example",
+        "{text}"
+    );
+
+    for (seen, expected) in [(1, 409), (2, 200)] {
+        let (path, close) = (
+            format!("{path}/commands?seen={seen}"),
+            json!({"type": "close"}),
+        );
+        let (status, _, text) = bench.ask_as(agent, "POST", &path, Some(&close)).await;
+        assert_eq!(status, expected, "{text}");
+    }
+    bench.context.stop.cancel();
+}

@@ -95,6 +95,7 @@ impl Selection {
         let items = ids.into_iter().map(|id| ConversationBulkItem {
             id,
             command: command.clone(),
+            seen: None,
         });
         send_items(session, &items.collect::<Vec<_>>())
     }
@@ -163,6 +164,7 @@ impl ProblemSelection {
         let item = |id: &str, seq: u32| ConversationBulkItem {
             id: id.to_owned(),
             command: command(seq),
+            seen: None,
         };
         let mut items = Vec::new();
         for (id, seq) in &named {

@@ -49,7 +49,7 @@ operations! {
     interaction_save_draft(id): PUT "/v1/interactions/{id}/draft" body(NewConversationMessage) -> ConversationDraft,
         "interaction draft" [No, No, Own], Message, errors [404, 409, 413];
     /// Accepts, declines, transfers, assigns, parks, merges, links or closes a conversation, or retries or dismisses one of its messages.
-    interaction_command(id): POST "/v1/interactions/{id}/commands" body(ConversationCommand) -> Conversation,
+    interaction_command(id): POST "/v1/interactions/{id}/commands" query(ConversationCommandQuery) body(ConversationCommand) -> Conversation,
         "interaction command" [Queues, No, Own], Message + Essential, errors [400, 404, 409];
     /// Shows or hides the typing indicator in the visitor's chat widget. Other channels ignore it.
     interaction_typing(id): PUT "/v1/interactions/{id}/typing" body(ChatTyping) -> ChatTyping,
@@ -66,6 +66,13 @@ operations! {
     /// Returns an agent's offered, active and owned conversations.
     interaction_inbox(id): GET "/v1/agents/{id}/inbox" query(InboxQuery) -> AgentInbox,
         "interaction inbox" [Queues, No, Own], Standard, errors [404];
+}
+
+/// The precondition of a command.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct ConversationCommandQuery {
+    /// The last message that the agent has read. The command fails with 409 if an inbound message follows it.
+    pub seen: Option<u32>,
 }
 
 /// A page of a preview.

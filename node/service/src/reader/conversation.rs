@@ -7,7 +7,7 @@ use strowger_analytics::search::{Collection, Query};
 use strowger_api as api;
 use strowger_core::conversation::{
     Attachment, AttachmentRow, ConversationAction, ConversationRow, Medium, Message, MessageId,
-    OutboundMessage, WakeTopic, read,
+    MessageSender, OutboundMessage, WakeTopic, read,
 };
 use strowger_core::ids::{AgentId, InteractionId};
 use strowger_platform::fault::code;
@@ -64,6 +64,50 @@ impl Reader {
         conversation::act(&self.context, row.id, self.agent(), action)
             .await
             .map(drop)
+    }
+
+    /// The same, unless an inbound message follows message `seen`. One that crosses the commit reopens it.
+    pub async fn act_if_seen(
+        &self,
+        row: &ConversationRow,
+        action: ConversationAction,
+        seen: u32,
+    ) -> Result<(), ApiError> {
+        let id = row.id;
+        let has_unseen = |last: u32| {
+            let mut later = (seen.saturating_add(1)..=last).rev().filter_map(|seq| {
+                read::message(
+                    self.rows(),
+                    MessageId {
+                        conversation: id,
+                        seq,
+                    },
+                )
+            });
+            later.any(|one| {
+                one.sender == MessageSender::Customer && !one.content.envelope.is_automatic
+            })
+        };
+        if !has_unseen(row.messages) {
+            let is_reversible = row.medium() != Medium::Chat
+                && self.context.has_level(3)
+                && matches!(
+                    action,
+                    ConversationAction::Close { .. }
+                        | ConversationAction::Pending
+                        | ConversationAction::Snooze(_)
+                );
+            let reply = conversation::act(&self.context, id, self.agent(), action).await?;
+            if !is_reversible || !has_unseen(reply.message.seq) {
+                return Ok(());
+            }
+            self.act(row, ConversationAction::Resume).await?;
+        }
+        Err(ApiError::new(
+            code::REFUSED,
+            format!("{id} has a new message"),
+            "read it, then try again",
+        ))
     }
 
     /// Renders a conversation after a change, which may have moved it out of scope.

@@ -1,7 +1,8 @@
 //! Commands on conversations, singly and in bulk.
 
 use axum::Json;
-use axum::extract::Path;
+use axum::extract::{Path, Query};
+use strowger_api::ops::ConversationCommandQuery;
 use strowger_api::{self as api, ConversationCommand as Command};
 use strowger_core::conversation::{ConversationAction as Action, ConversationRow};
 use strowger_core::crm::case::CaseOwner;
@@ -17,10 +18,11 @@ use crate::api::call::cdrs::parse_time;
 pub async fn single(
     reader: Reader,
     Path(id): Path<String>,
+    Query(query): Query<ConversationCommandQuery>,
     Body(command): Body<Command>,
 ) -> Result<Json<api::Conversation>, ApiError> {
     reader.count_change()?;
-    execute(&reader, &id, command).await.map(Json)
+    execute(&reader, &id, command, query.seen).await.map(Json)
 }
 
 pub async fn bulk(
@@ -37,8 +39,8 @@ pub async fn bulk(
         reader.count_change()?;
     }
     let mut results = Vec::with_capacity(count);
-    for api::ConversationBulkItem { id, command } in bulk.items {
-        let (state, code, error) = match execute(&reader, &id, command).await {
+    for api::ConversationBulkItem { id, command, seen } in bulk.items {
+        let (state, code, error) = match execute(&reader, &id, command, seen).await {
             Ok(changed) => (Some(changed.state), None, None),
             // Without quorum, every further item would wait for its own timeout.
             Err(error) if error.0.exit == Exit::Unreachable => return Err(error),
@@ -58,6 +60,7 @@ async fn execute(
     reader: &Reader,
     id: &str,
     command: Command,
+    seen: Option<u32>,
 ) -> Result<api::Conversation, ApiError> {
     let row: ConversationRow = match command {
         // The core checks that an agent holds one of the two.
@@ -80,7 +83,10 @@ async fn execute(
         Action::Merge(into) => format!("{verb} {} into {into}", row.id),
         _ => format!("{verb} {}", row.id),
     });
-    reader.act(&row, action).await?;
+    match seen {
+        Some(seen) => Box::pin(reader.act_if_seen(&row, action, seen)).await?,
+        None => reader.act(&row, action).await?,
+    }
     reader.reload(&row).await
 }
 

@@ -283,6 +283,8 @@ export default {
   recipient_missing: 'Enter a recipient in To.',
   send_pending: 'Send and set pending',
   send_close: 'Send and close',
+  unread_below: 'Show the new message',
+  read_first: 'Not sent: read the new message first.',
   stays_open: 'The conversation with {name} stays open: check for a new message or a failed reply.',
   draft: 'Draft',
   discard_draft: 'Discard draft',

@@ -283,6 +283,8 @@ export default {
   recipient_missing: '请填写收件人。',
   send_pending: '发送并等待回复',
   send_close: '发送并关闭',
+  unread_below: '查看新消息',
+  read_first: '未发送：请先阅读新消息。',
   stays_open: '与 {name} 的会话未结束：请查看是否有新消息或发送失败的回复。',
   draft: '草稿',
   discard_draft: '丢弃草稿',

@@ -2,14 +2,17 @@
 
 import { sleep } from '../link.js';
 import { say } from '../say.js';
-import { closeDialogOf } from './dialog.js';
+import { closeDialogOf, isDialogOpen } from './dialog.js';
 import { guardTyping, isMidText } from './keyboard.js';
 import { alertAgent } from './notifications.js';
 import { POLL_MS, inform, redraw, store } from './store.js';
 import { Thread, recoverOrphans } from './thread.js';
 import { collapseTools } from './tools.js';
+import { isBelowView } from './transcript.js';
 import { joined } from './ui.js';
 /** @import { Desk, Inbox, Interaction } from './types.js' */
+
+const READ_CHECK_MS = 500;
 
 /** @type {Record<string, string>} */
 export const CHANNEL_ICONS = { chat: 'message-circle', email: 'mail', sms: 'smartphone', connector: 'messages-square', fax: 'printer' };
@@ -36,7 +39,6 @@ export function selectThread(id) {
   sessionStorage.setItem('thread', id);
   selectedThread()?.reload().then(markRead);
   if (id) collapseTools();
-  markRead();
   focusThread();
 }
 
@@ -62,9 +64,12 @@ export async function accept(thread) {
   if ((await thread.command('accept')) && thread === selectedThread()) focusThread();
 }
 
+/** A message is read once it has been scrolled into view. */
 function markRead() {
   const thread = selectedThread();
-  if (thread?.unread && document.hasFocus()) thread.remember({ seen: thread.lastSeq });
+  if (!thread || thread.isReleasing || isDialogOpen()) return;
+  thread.hasUnreadBelow = thread.unreadMessages.some(isBelowView);
+  if (thread.unread && !thread.hasUnreadBelow && document.hasFocus()) thread.remember({ seen: thread.lastSeq });
 }
 
 /** A call takes the workspace, but never in the middle of a text. @param {Desk} desk @param {Desk | null} previous */
@@ -78,6 +83,8 @@ export function yieldToCall({ call }, previous) {
 /** Follows the inbox for as long as the page is open. */
 export async function followInbox() {
   window.addEventListener('focus', markRead);
+  window.addEventListener('scroll', markRead, true);
+  setInterval(markRead, READ_CHECK_MS);
   window.addEventListener('beforeunload', (event) => {
     const isUnsaved = [...threads.values(), ...owned.values()].some(({ draft, local, uploads }) => draft.isDirty || local.outbox.length || uploads);
     if (isUnsaved) event.preventDefault();

@@ -11,7 +11,7 @@ import { Button, Empty, Failure, Lines, SearchBox, html, joined, withValue } fro
 import { viewConversation } from './viewer.js';
 /** @import { BulkResult, Problem } from './types.js' */
 
-/** @typedef {{key: string, id: string, seq?: number, title: string, detail: string, isRisky: boolean}} Row */
+/** @typedef {{key: string, id: string, seq?: number, seen?: number, title: string, detail: string, isRisky: boolean}} Row */
 
 /** Each item is a commit, and a request must finish within the link's timeout. */
 const BATCH = 20;
@@ -35,7 +35,7 @@ class Overview {
   get rows() {
     const all = this.view === 'open'
       ? [...threads.values(), ...owned.values()].filter(({ isOffered }) => !isOffered).map(({ row, name }) => ({
-        key: row.id, id: row.id, title: joined(name, row.subject), isRisky: Boolean(row.unanswered_at),
+        key: row.id, id: row.id, seen: row.messages, title: joined(name, row.subject), isRisky: Boolean(row.unanswered_at),
         detail: joined(stateOf(row), row.unanswered_at && say('unanswered'), row.channel === 'chat' ? say('channel_chat') : row.address, row.queue),
       }))
       : (this.problems.result ?? []).map(({ interaction: id, seq, address, status, error }) => ({
@@ -71,9 +71,9 @@ class Overview {
   /** @param {string} type @param {Row[]} rows */
   async #runBatch(type, rows) {
     const closing = rows.map(({ id }) => (type === 'close' ? findThread(id) : undefined));
-    const items = rows.map(({ id, seq }, index) => {
+    const items = rows.map(({ id, seq, seen }, index) => {
       const local = closing[index]?.local;
-      return { id, command: seq ? { type, seq } : { type, outcome: this.outcome || local?.outcome || null, note: local?.note } };
+      return { id, seen, command: seq ? { type, seq } : { type, outcome: this.outcome || local?.outcome || null, note: local?.note } };
     });
     for (const thread of closing) if (thread) thread.isReleasing = true;
     /** @type {Pick<BulkResult, 'error'>[]} */

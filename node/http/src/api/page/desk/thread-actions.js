@@ -19,7 +19,9 @@ export const canPark = ({ row }) => row.channel !== 'chat';
 
 /** @param {Thread} thread @param {'pending' | 'snooze'} type @param {object} [fields] */
 export async function park(thread, type, fields) {
-  if (!(await thread.sendNote()) || !(await thread.command(type, fields))) return false;
+  // The note scrolls past anything unread.
+  const { seen } = thread;
+  if (!(await thread.sendNote()) || !(await thread.command(type, fields, seen))) return false;
   inform(joined(thread.name, stateOf(thread.row)));
   leaveThread(thread);
   return true;
@@ -131,6 +133,7 @@ export async function closeThread(thread) {
 export async function sendAnd(thread, next) {
   const seen = thread.lastSeq;
   if (!thread.hasDraft) return focus('reply');
+  if (thread.hasUnreadBelow) return warn(say('read_first'));
   if ((next === 'close' && !(await ensureOutcome(thread))) || !(await thread.sendReply())) return;
   const needsAgent = () => thread.fetchPage(seen).then((page) => page.some((one) => one.sender === 'customer' || hasFailed(one)), () => true);
   if (!(await needsAgent())) {

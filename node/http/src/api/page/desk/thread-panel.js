@@ -8,7 +8,7 @@ import { Presence, Typing } from './presence.js';
 import { now } from './store.js';
 import { assign, canPark, correctAddress, markSpam, merge, park, resend, resume, snooze } from './thread-actions.js';
 import { StateChips } from './thread-list.js';
-import { Transcript } from './transcript.js';
+import { Transcript, scrollToUnread } from './transcript.js';
 import { Button, Icon, IconButton, html, joined } from './ui.js';
 /** @import { Thread } from './thread.js' */
 /** @import { Desk, MessageControls } from './types.js' */
@@ -73,6 +73,7 @@ export function ThreadPanel(desk, thread) {
         ${Commands(desk, thread)}
       </div>
       ${Transcript('transcript', thread, controlsOf(thread), [Outbox(thread), hasLeft && html`<p class="callout note">${say('customer_left')}</p>`])}
+      ${thread.hasUnreadBelow && Button(say('unread_below'), () => scrollToUnread(thread.unreadMessages), { id: 'unread-below', tone: 'main' })}
       ${Typing(thread)}
       ${thread.isOffered ? OfferControls(desk, thread) : thread.acceptsReply && Editor(thread)}
     </section>`;

@@ -10,6 +10,8 @@ import { POLL_MS, attempt, redraw, store, warn } from './store.js';
 /** @import { Attachment, Interaction, Message, Reply, ReplyDraft, StoredDraft } from './types.js' */
 
 const ATTACHMENT_MIB = 32;
+/** The commands that would bury an unread message. */
+const SETTLING = ['close', 'pending', 'snooze'];
 
 /** @param {string} path @param {File} file @returns {Promise<Attachment>} */
 export async function upload(path, file) {
@@ -31,6 +33,8 @@ export class Thread extends MessageLog {
   defaults = null;
   isDraftLoaded = false;
   uploads = 0;
+  /** An unread message is below the visible part of the transcript. */
+  hasUnreadBelow = false;
   /** The agent is closing, declining or transferring it. */
   isReleasing = false;
   #contextKey = '';
@@ -58,9 +62,18 @@ export class Thread extends MessageLog {
   }
 
   /** In a new tab, whatever precedes the last reply counts as read. */
-  get unread() {
+  get unreadMessages() {
     const seen = this.local.seen || (this.messages.filter(({ sender }) => sender === 'agent').at(-1)?.seq ?? 0);
-    return this.messages.filter(({ seq, sender }) => seq > seen && sender === 'customer').length;
+    return this.messages.filter(({ seq, sender }) => seq > seen && sender === 'customer');
+  }
+
+  get unread() {
+    return this.unreadMessages.length;
+  }
+
+  /** The last message before any unread one. */
+  get seen() {
+    return this.unread ? this.unreadMessages[0].seq - 1 : this.lastSeq;
   }
 
   /** The default recipients follow the conversation until the first edit. @returns {ReplyDraft} */
@@ -224,10 +237,11 @@ export class Thread extends MessageLog {
   }
 
   /** True on success. @param {string} type @param {object} fields */
-  command(type, fields = {}) {
+  command(type, fields = {}, seen = this.seen) {
+    const query = SETTLING.includes(type) ? `?seen=${seen}` : '';
     return attempt(async () => {
       /** @type {Interaction} */
-      const row = await store.link.write('POST', `${this.path}/commands`, { type, ...fields }, type !== 'retry');
+      const row = await store.link.write('POST', `${this.path}/commands${query}`, { type, ...fields }, type !== 'retry');
       if (!this.isReleasing && row.revision > this.row.revision) this.row = row;
     });
   }

@@ -8,6 +8,8 @@ import { Button, Failure, html } from './ui.js';
 /** @import { MessageLog } from './message-log.js' */
 /** @import { MessageControls } from './types.js' */
 
+const FIRST_LINES_PX = 60;
+
 /** The last automatic scroll of each transcript. @type {WeakMap<Element, {seq: number, target: number, size: string, isPinned: boolean}>} */
 const anchors = new WeakMap();
 
@@ -29,6 +31,21 @@ function scrollToLatest(log, list) {
   const isPinned = !last || last.isPinned || (isNew && (newest.sender !== 'customer' || isNear));
   if (isPinned) list.scrollTop = bubble.offsetTop - 8;
   anchors.set(list, { seq: newest.seq, target, size, isPinned });
+}
+
+/** @param {{seq: number}} message */
+const bubbleOf = ({ seq }) => document.querySelector(`#transcript [data-seq="${seq}"]`);
+
+/** True until the workspace shows a message's first lines. @param {{seq: number}} message */
+export function isBelowView(message) {
+  const [bubble, list] = [bubbleOf(message), document.getElementById('transcript')].map((element) => element?.getBoundingClientRect());
+  return !bubble || !list || bubble.top + Math.min(bubble.height / 2, FIRST_LINES_PX) > list.bottom;
+}
+
+/** @param {{seq: number}[]} messages */
+export function scrollToUnread(messages) {
+  const first = messages.find(isBelowView);
+  if (first) bubbleOf(first)?.scrollIntoView({ block: 'nearest' });
 }
 
 /** Input shows that the agent has taken over; the browser changes the scroll position too. @param {{currentTarget: Element}} event */
