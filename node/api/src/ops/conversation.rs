@@ -45,7 +45,7 @@ operations! {
     /// Returns a conversation's draft, which may be empty.
     interaction_draft(id): GET "/v1/interactions/{id}/draft" -> ConversationDraft,
         "interaction draft" [Queues, No, Own], Standard, errors [404];
-    /// Saves the text, attachments and recipients of a draft. The agent's next message deletes it.
+    /// Saves the text, attachments and recipients of a draft. The agent's next message deletes it, unless only one of the two is a reply to the customer.
     interaction_save_draft(id): PUT "/v1/interactions/{id}/draft" body(NewConversationMessage) -> ConversationDraft,
         "interaction draft" [No, No, Own], Message, errors [404, 409, 413];
     /// Accepts, declines, transfers, assigns, parks, merges, links or closes a conversation, or retries or dismisses one of its messages.

@@ -63,6 +63,51 @@ fn agent_sees_the_delivery_status_of_replies_and_new_mail() {
     expect_no_draft(&mut page);
 }
 
+#[test]
+#[ignore = "make test-long PART=browser"]
+fn neither_a_draft_nor_an_unread_message_is_lost() {
+    let Some(chromium) = browser::install() else {
+        return;
+    };
+    let (cluster, provider) = Provider::start_on(super::Cluster::single);
+    configure(&cluster, &format!("{ACCOUNT}{PASSWORD}"));
+    let thread = "References: <root@example.org>\n";
+    provider.deliver(format!(
+        "From: anna@example.org\n{thread}\n{}",
+        "Broken\n".repeat(200)
+    ));
+    let mut page = page(&cluster, &chromium);
+    page.click("#do-sign_in");
+    page.click("#accept");
+    let save = "fetch(`/v1/interactions/${sessionStorage.thread}/draft`, {method: 'PUT', body: JSON.stringify({text: 'TEXT'}),
+        headers: {Authorization: `Bearer ${sessionStorage.token}`, 'Content-Type': 'application/json'}})";
+    page.click("#reply");
+    page.run(&save.replace("TEXT", "Dear Anna"));
+    super::eventually(SOON, "the other tab's draft appears", || {
+        (page.run("reply.value") == "Dear Anna").then_some(())
+    });
+    let keystroke = "reply.value = 'x'; reply.dispatchEvent(new Event('input'))";
+    page.run(&format!(
+        "{keystroke}; {}",
+        save.replace("TEXT", "We refund")
+    ));
+    page.shows_in(SOON, ".recovered", "We refund");
+
+    page.run("transcript.dispatchEvent(new Event('wheel'))");
+    provider.deliver(format!(
+        "From: anna@example.org\n{thread}\nOne more thing\n"
+    ));
+    page.shows_in(SOON, "#unread-below", "new message");
+    page.click("#thread-pending");
+    page.shows(SOON, "has a new message");
+    page.click("#unread-below");
+    super::eventually(SOON, "it is read", || {
+        (!page.text().contains("Show the new message")).then_some(())
+    });
+    page.click("#thread-pending");
+    page.shows(SOON, "· Pending");
+}
+
 const HAS_DRAFT: &str = "JSON.stringify([localStorage, sessionStorage]).includes('Confidential')";
 
 fn write_draft(page: &mut browser::Browser) {

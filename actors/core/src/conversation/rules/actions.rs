@@ -294,12 +294,14 @@ impl State {
             .author()
             .map(AgentId::from)
             .filter(|agent| row.is_held_by(agent));
-        let id = self.append_message(rows, row, sender, content)?.id;
+        let sent = self.append_message(rows, row, sender, content)?;
         if let Some(key) = dedup {
-            self.put_alias(rows, &reply_alias(row, &key), id);
+            self.put_alias(rows, &reply_alias(row, &key), sent.id);
         }
         if let Some(holder) = holder.filter(|_| !is_note || !self.has_level(3)) {
-            self.discard_draft(rows, row);
+            if !self.has_level(3) || !has_unrelated_draft(rows, row, &sent.content) {
+                self.discard_draft(rows, row);
+            }
             if is_queued(row) && row.owner_id() == Some(&holder) {
                 self.take_up_conversation(rows, row, holder);
                 // The owner may be signed out.
@@ -639,6 +641,17 @@ fn repeated(
         conversation: row.id,
         seq: row.messages,
     })
+}
+
+/// True if only one of the draft and a sent message is a reply to the customer.
+fn has_unrelated_draft(rows: &dyn Rows, row: &ConversationRow, sent: &MessageContent) -> bool {
+    let Some(draft) = read::draft(rows, row.id).filter(|draft| draft.text != sent.text) else {
+        return false;
+    };
+    let parent = draft.envelope.parent.and_then(|id| read::message(rows, id));
+    let is_side =
+        draft.envelope.is_forward || parent.is_some_and(|one| one.content.envelope.is_side);
+    is_side != (sent.envelope.is_forward || sent.envelope.is_side)
 }
 
 fn is_queued(row: &ConversationRow) -> bool {

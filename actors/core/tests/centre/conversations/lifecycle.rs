@@ -163,6 +163,22 @@ fn only_a_reply_deletes_the_draft() {
         content: MessageContent::text("urgent"),
         dedup: None,
     };
+    let mut content = MessageContent::text("Can you replace it?");
+    content
+        .envelope
+        .to
+        .push("parts@supplier.example".to_owned());
+    let sender = MessageSender::Agent("amy".to_owned());
+    act(
+        &mut world,
+        id,
+        "amy",
+        Act::Send {
+            sender,
+            content,
+            dedup: None,
+        },
+    );
     skip(&mut world, HOUR_MS);
     for action in [note, close(), Act::Resume, Act::ToAgent("bob".into())] {
         act(&mut world, id, "amy", action);

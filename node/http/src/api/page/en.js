@@ -290,6 +290,7 @@ export default {
   discard_draft: 'Discard draft',
   discard_question: 'Discard this draft?',
   unsent_message: 'Your new message has not been sent. Discard it and log out?',
+  draft_conflict: 'The draft was also changed elsewhere. That text is listed as a recovered draft.',
   recovered_draft: 'Recovered draft',
   recovered_hint: 'This text could not be saved with its conversation. Copy it before you close this tab.',
   show_quoted: 'Show quoted text',

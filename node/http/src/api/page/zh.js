@@ -290,6 +290,7 @@ export default {
   discard_draft: '丢弃草稿',
   discard_question: '丢弃此草稿？',
   unsent_message: '新消息尚未发送。是否丢弃并退出登录？',
+  draft_conflict: '草稿已在别处修改，该内容已列为“已恢复的草稿”。',
   recovered_draft: '已恢复的草稿',
   recovered_hint: '此内容未能保存到会话中。请在关闭此标签页前复制。',
   show_quoted: '显示引用内容',

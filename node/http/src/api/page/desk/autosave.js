@@ -10,7 +10,7 @@ const DEBOUNCE_MS = 700;
 const RETRY_MS = 3000;
 const PREFIX = 'unsaved ';
 
-/** Instances with unsaved input, by storage key. @type {Map<string, Autosave<object>>} */
+/** Instances with unsaved input, by storage key. @type {Map<string, Pick<Autosave<object>, 'flush'>>} */
 const unsaved = new Map();
 
 /** @template {object} T The fields that the agent edits. */
@@ -18,6 +18,8 @@ export class Autosave {
   /** The agent's input; null while the server's value applies. @type {T | null} */
   value = null;
   status = '';
+  /** Runs before each save. @type {((value: T) => Promise<void>) | null} */
+  beforeSave = null;
   #command;
   #key;
   #timer = 0;
@@ -63,6 +65,8 @@ export class Autosave {
     if (!this.isDirty) return true;
     try {
       const { path } = this.#command;
+      if (this.beforeSave && value) await this.beforeSave(value);
+      if (!this.isDirty) return true;
       await (path ? store.link.write('PUT', path, value, true) : store.link.command({ ...this.#command, ...value }));
       if (this.value === value && this.isDirty) this.markSaved();
       if (!path) refresh();

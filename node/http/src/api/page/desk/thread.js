@@ -28,7 +28,11 @@ const joinLines = (...texts) => texts.filter(Boolean).join('\n');
 
 export class Thread extends MessageLog {
   /** What this tab keeps across a reload. `files` has the names of the draft's attachments. */
-  local = { seen: 0, note: '', outcome: '', outbox: /** @type {Reply[]} */ ([]), files: /** @type {Record<string, string>} */ ({}) };
+  local = {
+    seen: 0, note: '', outcome: '', outbox: /** @type {Reply[]} */ ([]), files: /** @type {Record<string, string>} */ ({}),
+    /** The texts that the stored draft may have, unless another tab has changed it. @type {string[]} */
+    expected: [],
+  };
   /** Null unless replies take recipients. @type {StoredDraft['defaults']} */
   defaults = null;
   isDraftLoaded = false;
@@ -37,6 +41,7 @@ export class Thread extends MessageLog {
   hasUnreadBelow = false;
   /** The agent is closing, declining or transferring it. */
   isReleasing = false;
+  #isDisposed = false;
   #contextKey = '';
   #draftKey = '';
   /** Input from before the stored draft arrived, which it must not overwrite. */
@@ -49,6 +54,7 @@ export class Thread extends MessageLog {
     super(row);
     /** @type {Autosave<ReplyDraft>} */
     this.draft = new Autosave({ type: 'draft', path: `${this.path}/draft` });
+    this.draft.beforeSave = (value) => this.#recoverOverwritten(value);
     Object.assign(this.local, JSON.parse(sessionStorage.getItem(this.path) ?? '{}'));
     for (const reply of this.local.outbox) this.#sendInOrder(reply);
   }
@@ -130,9 +136,9 @@ export class Thread extends MessageLog {
     redraw();
   }
 
-  /** A new message changes the default recipients, and a merge joins two drafts. */
+  /** A new message changes the default recipients, a merge joins two drafts, and another tab may be writing. */
   async #loadDraft() {
-    const key = [this.row.state, this.row.channel !== 'chat' && this.row.messages].join();
+    const key = [this.row.state, (this.row.channel !== 'chat' || !document.hasFocus()) && this.row.revision].join();
     if (key === this.#draftKey) return;
     const [before, isClean] = [this.draft.value, !this.draft.isDirty && !this.local.outbox.length];
     /** @type {StoredDraft} */
@@ -141,7 +147,10 @@ export class Thread extends MessageLog {
     [this.defaults, this.isDraftLoaded, this.#draftKey] = [defaults, true, key];
     if (isClean && this.draft.value === before) {
       const isAddressed = defaults && (addressing.to.length || addressing.cc.length || addressing.forward || addressing.reply_to);
-      this.draft.value = { text, attachments: attachments.map(({ id }) => id), ...(isAddressed && addressing) };
+      // The echo of this tab's own save must not refill recipients that the agent has just cleared.
+      const isEcho = !isAddressed && before?.text.trim() === text.trim() && before.attachments.length === attachments.length;
+      if (!isEcho) this.draft.value = { text, attachments: attachments.map(({ id }) => id), ...(isAddressed && addressing) };
+      this.#expect(text);
     }
     const [stored, early] = [this.draft.value ??= blank(), this.#early];
     this.#early = blank();
@@ -149,6 +158,22 @@ export class Thread extends MessageLog {
       this.edit({ text: joinLines(stored.text, early.text), attachments: [...stored.attachments, ...early.attachments] });
     }
     redraw();
+  }
+
+  /** Keeps another tab's text, which this save will replace. @param {ReplyDraft} next */
+  async #recoverOverwritten(next) {
+    /** @type {StoredDraft} */
+    const stored = await store.link.search(`${this.path}/draft`);
+    if (!this.local.expected.includes(stored.text) && !next.text.includes(stored.text)) {
+      recover(`${this.path}/draft`, stored);
+      warn(say('draft_conflict'));
+    }
+    this.#expect(stored.text, next.text);
+  }
+
+  /** A disposed thread must not return to the tab's storage. @param {string[]} expected */
+  #expect(...expected) {
+    if (!this.#isDisposed) this.remember({ expected });
   }
 
   /** @param {File[]} files */
@@ -213,6 +238,8 @@ export class Thread extends MessageLog {
         await this.draft.flush();
         const message = await store.link.write('POST', `${this.path}/messages`, reply, true);
         if (this.hasDraft || this.draft.value?.to) this.edit({});
+        // The server keeps a stored draft whose audience was different.
+        else if (reply.to) this.discard();
         return message;
       } catch (error) {
         if (error instanceof Refused && !error.isTransient) {
@@ -263,6 +290,7 @@ export class Thread extends MessageLog {
   async dispose() {
     await this.#sending;
     if (!this.isReleasing) recover(this.path, { text: joinLines(this.#early.text, this.local.note) });
+    this.#isDisposed = true;
     sessionStorage.removeItem(this.path);
     await this.draft.flush();
   }
