@@ -1,6 +1,6 @@
 // All of the agent's conversations and delivery problems, with a filter and bulk close, retry and dismiss.
 
-import { say } from '../say.js';
+import { moment, say } from '../say.js';
 import { flushAll } from './autosave.js';
 import { openDialog } from './dialog.js';
 import { findThread, owned, selectThread, threads } from './inbox.js';
@@ -38,8 +38,9 @@ class Overview {
         key: row.id, id: row.id, seen: row.messages, title: joined(name, row.subject), isRisky: Boolean(row.unanswered_at),
         detail: joined(stateOf(row), row.unanswered_at && say('unanswered'), row.channel === 'chat' ? say('channel_chat') : row.address, row.queue),
       }))
-      : (this.problems.result ?? []).map(({ interaction: id, seq, address, status, error }) => ({
-        key: `${id} ${seq}`, id, seq, title: address, detail: joined(say(`status_${status}`), error), isRisky: status === 'unknown',
+      : (this.problems.result ?? []).map(({ interaction: id, seq, at, address, status, error }) => ({
+        key: `${id} ${seq}`, id, seq, title: joined(address, say('message_number', { n: seq }), moment(at)),
+        detail: joined(say(`status_${status}`), error), isRisky: status === 'unknown',
       }));
     return all.filter(({ title, detail }) => `${title} ${detail}`.toLowerCase().includes(this.filter.trim().toLowerCase()));
   }

@@ -13,6 +13,7 @@ import { redraw, store, warn } from './store.js';
 
 const KEEPALIVE_MS = 4000;
 const METER_MS = 150;
+const CONNECT_MS = 15_000;
 const RETRY_MS = 2000;
 /** Shorter than a queue's ring timeout, so that the agent learns why answering has no effect. */
 const MEDIA_TIMEOUT_MS = 6000;
@@ -253,7 +254,12 @@ function register(JsSIP, { servers, domain, login, password }) {
     connection_recovery_min_interval: 1,
     connection_recovery_max_interval: 4,
   });
-  own.on('connected', () => resumeOrRegister(own));
+  // A browser hides why a WebSocket was refused.
+  const unreachable = setTimeout(() => own === userAgent && warn(say('phone_unreachable', { server: servers[0], origin: location.origin })), CONNECT_MS);
+  own.on('connected', () => {
+    clearTimeout(unreachable);
+    resumeOrRegister(own);
+  });
   own.on('registered', redraw);
   own.on('unregistered', redraw);
   own.on('registrationFailed', async () => {
