@@ -110,7 +110,7 @@ export const Lines = (title, ...details) => html`
 export const Facts = (pairs) => pairs.length > 0 && html`
   <dl class="facts">
     ${pairs.map(([name, value]) => html`
-      <div class=${String(value).length > 14 ? 'wide' : ''}><dt>${name}</dt><dd>${value}</dd></div>`)}
+      <div class=${String(value).length > 12 ? 'wide' : ''}><dt>${name}</dt><dd>${value}</dd></div>`)}
   </dl>`;
 
 /** Initials, or an icon for a number. @param {string} name @param {string} [icon] @param {string | null} [presence] */
