@@ -4,6 +4,7 @@ pub mod digest;
 mod feed;
 mod handle;
 mod health;
+pub mod periods;
 mod postgres;
 pub mod provenance;
 pub mod query;

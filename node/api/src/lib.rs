@@ -47,6 +47,7 @@ mod quality;
 mod queries;
 mod recordings;
 mod records;
+mod replay;
 mod reporting_copies;
 mod restore_hold;
 mod reviews;
@@ -152,6 +153,7 @@ pub use self::records::{
     Kind, KindField, PastChange, PastVersion, Record, RecordLine, RecordPatch, RecordRequest,
     RecordUpload, record_warning,
 };
+pub use self::replay::{Replay, ReplayAgent, ReplayContact, ReplayWait};
 pub use self::reporting_copies::{ReportingCopy, ReportingRebuild};
 pub use self::restore_hold::RestoreHold;
 pub use self::reviews::{

@@ -6,11 +6,12 @@ use strowger_core::time::TimeMs;
 
 use super::Projector;
 use super::value::seconds;
+use crate::periods::period_key;
 
 table! {
     /// The signed-in time of agents, from feature level 3. A row appears when its state ends, and a state may span
     /// consecutive rows.
-    AGENT_STATES "agent_states" from [AgentSpan], AgentTime, [on ["started_at"]];
+    AGENT_STATES "agent_states" from [AgentSpan], AgentTime, [on ["started_at"], on ["_period"]];
     fn state_row(projector: &Projector, span: &AgentSpanRow) {
         /// The agent.
         agent: Text = span.agent,
@@ -32,6 +33,7 @@ table! {
         local_hour: Integer = projector.local(span.from).hour(),
         /// Its length.
         duration_s: Real = seconds(span.to.since(span.from)),
+        _period: Integer = period_key(span.from, span.to),
     }
 }
 

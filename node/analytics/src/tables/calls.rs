@@ -17,11 +17,12 @@ use strowger_dialplan::party::party;
 use super::contacts::{Contact, current_customer, outcome_row, survey_row};
 use super::value::{divided, json_object, seconds};
 use super::{Projector, Row, queue_visits};
+use crate::periods::period_key;
 
 contact_table! {
     /// One row per finished call: the CDR. A transferred call is still one row.
     CALLS "calls" from [Cdr], Contact, [
-        on ["call_id"], on ["started_at"], on ["local_date"],
+        on ["call_id"], on ["started_at"], on ["local_date"], on ["_period"],
         sparse ["customer_number"], sparse ["customer_id"], sparse ["merged_from"]
     ];
     fn call_row(contact: &Contact<'_>, cdr: &CdrRow) {
@@ -113,6 +114,7 @@ contact_table! {
         is_erased: Boolean = cdr.is_erased,
         _digest: Text = serde_json::to_string(&crate::digest::CallDigest::new(cdr, || contact.customer.clone())).ok(),
         _cdr_id: Integer = cdr.id.0,
+        _period: Integer = period_key(cdr.started_at, cdr.ended_at),
     }
 }
 

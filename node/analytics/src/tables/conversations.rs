@@ -7,12 +7,13 @@ use strowger_core::ports::RowsRead;
 use super::contacts::{Contact, current_customer, outcome_row, survey_row};
 use super::value::seconds;
 use super::{Projector, Row};
+use crate::periods::period_key;
 
 contact_table! {
     /// One row per chat, e-mail thread, SMS thread or fax, open or closed. A reopened one keeps its row. Imported history and
     /// spam that no agent handled have none.
     CONVERSATIONS "conversations" from [Conversation, ClosedConversation], Contact, [
-        on ["conversation_id"], on ["started_at"], sparse ["customer_id"], sparse ["merged_from"]
+        on ["conversation_id"], on ["started_at"], sparse ["customer_id"], sparse ["merged_from"], sparse ["_period"]
     ];
     fn conversation_row(contact: &Contact<'_>, row: &ConversationRow) {
         /// The interaction ID.
@@ -71,6 +72,7 @@ contact_table! {
         first_response_s: Real = row.first_response_ms.map(seconds),
         /// Completed time with agents.
         handle_s: Real = seconds(row.handle_ms),
+        _period: Integer = contact.ended_at.filter(|_| row.medium() == Medium::Chat).map(|end| period_key(row.started_at, end)),
     }
 }
 

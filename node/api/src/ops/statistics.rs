@@ -21,6 +21,9 @@ operations! {
     /// Exports interval statistics as a file.
     statistics_export(): GET "/v1/figures/file" query(IntervalQuery, ExportQuery) -> ("", "The exported file"),
         "figures" [Queues, Queues, No], Standard, errors [400];
+    /// Returns the floor at a past instant: who was waiting, and what each agent was doing.
+    floor_replay(): GET "/v1/replay" query(ReplayQuery) -> Replay,
+        "replay" [Queues, Queues, No], Standard, errors [400, 404, 503];
     /// Lists scheduled reports, each with the end of its last period and the node that generated it.
     report_list(): GET "/v1/reports" -> [Report],
         "report list" [All, All, No], Standard;
@@ -51,6 +54,17 @@ operations! {
     statement_export(client, month):
         GET "/v1/clients/{client}/statements/{month}/file" query(StatementQuery, StatementFileQuery) -> ("", "The exported file"),
         "statement export" [Queues, Queues, No], Standard, errors [400, 404];
+}
+
+/// Replay parameters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct ReplayQuery {
+    /// RFC 3339, `10m ago`, or a local time: `14:30`, `yesterday 14:30:15` or `2026-03-01 14:30`. Defaults to now.
+    pub at: Option<String>,
+    /// Instead of `at`, the instant before this finished call left its last queue.
+    pub call: Option<String>,
+    /// Only this queue's contacts, the agents who handled them, and its current members.
+    pub queue: Option<String>,
 }
 
 /// The period of the export.

@@ -110,7 +110,11 @@ impl Reader {
         }
     }
 
-    fn customer_name(&self, tenant: &TenantId, id: Option<&CustomerId>) -> Option<String> {
+    pub(super) fn customer_name(
+        &self,
+        tenant: &TenantId,
+        id: Option<&CustomerId>,
+    ) -> Option<String> {
         let customer = read_customer(self.rows(), tenant, id.filter(|_| self.sees_names())?)?;
         Some(customer.profile.name).filter(|name| !name.is_empty())
     }

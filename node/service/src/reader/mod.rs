@@ -18,6 +18,7 @@ mod quality;
 mod queue_history;
 mod recipients;
 mod recording;
+mod replay;
 mod rows;
 mod rules;
 mod search;

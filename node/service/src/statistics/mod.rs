@@ -2,3 +2,4 @@
 
 pub mod queue_log;
 pub mod sql;
+pub(crate) mod timeline;

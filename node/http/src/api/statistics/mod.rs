@@ -1,6 +1,7 @@
 //! Statistics and reports.
 
 pub mod queue_log;
+pub mod replay;
 pub mod report_page;
 pub mod reports;
 pub mod saved_reports;
@@ -12,6 +13,7 @@ routes! {
     statistics_live => reports::live_stats,
     statistics_intervals => reports::intervals,
     statistics_export => reports::download,
+    floor_replay => replay::show,
     report_list => reports::list,
     report_html => report_page::download_report,
     report_page => report_page::page,

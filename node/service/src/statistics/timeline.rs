@@ -1,0 +1,117 @@
+//! Where a call or chat stood at a past instant. Waits come from the facts that the statistics counted, so both agree.
+
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::{Disposition, LegRole};
+use strowger_core::conversation::ConversationRow;
+use strowger_core::ids::{AgentId, QueueName};
+use strowger_core::statistics::tally::{Fact, Subject};
+use strowger_core::time::TimeMs;
+
+/// One wait in a queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct QueueWait<'r> {
+    pub queue: &'r QueueName,
+    pub from: TimeMs,
+    pub end: Option<(TimeMs, Disposition)>,
+}
+
+/// The waits of a call, in order.
+pub(crate) fn call_waits(cdr: &CdrRow) -> Vec<QueueWait<'_>> {
+    queue_waits(
+        cdr.counted
+            .iter()
+            .filter_map(|one| Some((one.at, one.queue.as_ref()?, one.fact))),
+    )
+}
+
+/// The waits of a chat. A return to the same queue is not counted, so it is known only while it lasts.
+pub(crate) fn chat_waits(row: &ConversationRow) -> Vec<QueueWait<'_>> {
+    let mut waits =
+        queue_waits(
+            row.counts
+                .facts
+                .iter()
+                .filter_map(|(at, subject, fact)| match subject {
+                    Subject::ChannelQueue(_, queue) => Some((TimeMs(*at), queue, *fact)),
+                    _ => None,
+                }),
+        );
+    waits.retain(|wait| wait.end.is_some());
+    waits.extend(row.queue_entry().map(|entry| QueueWait {
+        queue: &entry.queue,
+        from: entry.entered_at,
+        end: None,
+    }));
+    waits
+}
+
+/// The agents with a leg in a call.
+pub(crate) fn call_agents(cdr: &CdrRow, at: TimeMs) -> Vec<&AgentId> {
+    let placed = cdr
+        .counted
+        .iter()
+        .find(|one| matches!(one.fact, Fact::Outbound { .. }));
+    let dialler = cdr
+        .task
+        .as_ref()
+        .filter(|task| task.has_agent())
+        .map(|task| &task.agent);
+    let legs = cdr
+        .legs
+        .iter()
+        .filter(|leg| (leg.started_at..leg.ended_at.unwrap_or(cdr.ended_at)).contains(&at));
+    let agents = legs.filter_map(|leg| match &leg.role {
+        LegRole::Agent(agent) => Some(agent),
+        LegRole::Caller => placed.and_then(|one| one.agent.as_ref()).or(dialler),
+        LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => None,
+    });
+    agents.collect()
+}
+
+/// The agent who had last accepted a chat.
+pub(crate) fn chat_agent(row: &ConversationRow, at: TimeMs) -> Option<&AgentId> {
+    row.counts
+        .facts
+        .iter()
+        .rev()
+        .find_map(|counted| match counted {
+            (time, Subject::ChannelAgent(_, agent), Fact::Answered { .. }) if *time <= at.0 => {
+                Some(agent)
+            }
+            _ => None,
+        })
+}
+
+/// The last instant of a call's last wait, or of the call if it never waited.
+pub(crate) fn last_waiting_instant(cdr: &CdrRow) -> TimeMs {
+    let end = call_waits(cdr).last().and_then(|wait| wait.end);
+    TimeMs(end.map_or(cdr.ended_at, |(at, _)| at).0.saturating_sub(1))
+}
+
+fn queue_waits<'r>(
+    facts: impl Iterator<Item = (TimeMs, &'r QueueName, Fact)>,
+) -> Vec<QueueWait<'r>> {
+    let mut waits = Vec::new();
+    for (at, queue, fact) in facts {
+        let result = match fact {
+            Fact::Entered => {
+                waits.push(QueueWait {
+                    queue,
+                    from: at,
+                    end: None,
+                });
+                continue;
+            }
+            Fact::Answered { .. } => Disposition::Answered,
+            Fact::Abandoned { .. } => Disposition::Abandoned,
+            Fact::Overflowed => Disposition::Overflowed,
+            Fact::CallbackTaken => Disposition::CallbackTaken,
+            Fact::NodeLost => Disposition::NodeLost,
+            _ => continue,
+        };
+        if let Some(wait) = waits.iter_mut().rfind(|wait| wait.queue == queue) {
+            wait.end.get_or_insert((at, result));
+        }
+    }
+    waits
+}
