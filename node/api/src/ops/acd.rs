@@ -8,13 +8,15 @@ use crate::*;
 operations! {
     /// Lists agents.
     agent_list(): GET "/v1/agents" query(AgentQuery) -> [Agent],
-        "agent list" [Queues, Queues, Own], Standard, errors [404];
+        "agent list" [Queues, Queues, Own], Standard, errors [404],
+        ui [Fields("id name state reason team extension queues")];
     /// Returns an agent.
     agent_show(id): GET "/v1/agents/{id}" -> Agent,
         "agent show" [Queues, Queues, Own], Standard, errors [404];
     /// Lists queues.
     queue_list(): GET "/v1/queues" -> [Queue],
-        "queue list" [Queues, Queues, No], Standard;
+        "queue list" [Queues, Queues, No], Standard,
+        ui [Fields("name waiting longest_wait_ms agents_ready agents_signed_in strategy")];
     /// Returns a queue.
     queue_show(name): GET "/v1/queues/{name}" -> Queue,
         "queue show" [Queues, Queues, No], Standard, errors [404];
@@ -26,16 +28,16 @@ operations! {
         "queue remove-agent" [Queues, No, No], Standard, errors [404];
     /// Lists pending callbacks.
     callback_list(): GET "/v1/callbacks" -> [Callback],
-        "callback list" [Queues, Queues, No], Standard;
+        "callback list" [Queues, Queues, No], Standard, ui [Fields("number name queue state attempts next_at")];
     /// Cancels a callback, including any attempt in progress.
     callback_cancel(id): DELETE "/v1/callbacks/{id}" -> _,
         "callback cancel" [Queues, No, No], Standard, errors [404, 503];
     /// Forecasts offered calls from the queue statistics.
     forecast(): GET "/v1/forecast" query(ForecastQuery) -> Forecast,
-        "forecast" [Queues, Queues, No], Standard, errors [409];
+        "forecast" [Queues, Queues, No], Standard, errors [409], ui [Hidden];
     /// Lists the shifts that start in a period.
     shift_list(): GET "/v1/shifts" query(ShiftQuery) -> [Shift],
-        "shift list" [Queues, Queues, Own], Standard;
+        "shift list" [Queues, Queues, Own], Standard, ui [Key("agent start")];
     /// Imports shifts: all of them, or none.
     shift_import(): POST "/v1/shifts" body(ShiftImport) -> ShiftsImported,
         "shift import" [Queues, No, No], Import, errors [422];
@@ -44,25 +46,28 @@ operations! {
         "shift remove" [Queues, No, No], Standard, errors [400];
     /// Compares scheduled agents with the forecast need.
     shift_coverage(): GET "/v1/shifts/coverage" query(CoverageQuery) -> Coverage,
-        "shift coverage" [Queues, Queues, No], Standard;
+        "shift coverage" [Queues, Queues, No], Standard, ui [Hidden];
     /// Lists each agent's schedule adherence in a period, with the live status.
     shift_adherence(): GET "/v1/shifts/adherence" query(ShiftQuery) -> [Adherence],
-        "shift adherence" [Queues, Queues, Own], Standard;
+        "shift adherence" [Queues, Queues, Own], Standard,
+        ui [Key("agent"), Fields("agent name status scheduled_ms worked_ms adherence_permille")];
     /// Returns the supervisor overview.
     overview(): GET "/v1/overview" -> Overview,
-        "overview" [Queues, Queues, No], Standard;
+        "overview" [Queues, Queues, No], Standard, ui [Hidden];
     /// Returns the supervisor dashboard.
     board(): GET "/v1/board" query(BoardQuery) -> Board,
-        "board" [Queues, Queues, No], Standard;
+        "board" [Queues, Queues, No], Standard, ui [Hidden];
     /// Lists callers who abandoned a queue and have not been reached since, newest first.
     callback_unreached(): GET "/v1/unreached" -> [AbandonedCaller],
-        "callback unreached" [Queues, Queues, No], Standard;
+        "callback unreached" [Queues, Queues, No], Standard,
+        ui [Title("Abandoned"), Fields("from name queue times last_at")];
     /// Lists active outages.
     outage_list(): GET "/v1/outages" -> [Outage],
-        "outage list" [Queues, Queues, No], Standard;
+        "outage list" [Queues, Queues, No], Standard, ui [Fields("notice queues ends_at calls callbacks started_by")];
     /// Plays a notice to matching callers and offers them a callback. Updates the outage with the same filters.
     outage_start(): POST "/v1/outages" body(NewOutage) -> Outage,
-        "outage start" [Queues, No, No], Import, errors [400, 404, 409, 422];
+        "outage start" [Queues, No, No], Import, errors [400, 404, 409, 422],
+        ui [Fields("text file for_s queues"), Destructive];
     /// Ends an outage and returns its final counts. Requested callbacks remain.
     outage_end(id): DELETE "/v1/outages/{id}" -> Outage,
         "outage end" [Queues, No, No], Standard, errors [404];

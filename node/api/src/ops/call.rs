@@ -8,26 +8,30 @@ use crate::*;
 operations! {
     /// Lists live calls, oldest first.
     call_list(): GET "/v1/calls" query(CallQuery) -> [Call],
-        "call list" [Queues, Queues, Own], Standard, errors [404];
+        "call list" [Queues, Queues, Own], Standard, errors [404],
+        ui [Fields("from to state queue agent started_at")];
     /// Returns a live call.
     call_show(id): GET "/v1/calls/{id}" -> Call,
         "call show" [Queues, Queues, Own], Standard, errors [404];
     /// Explains the ACD routing decisions for a call or conversation, oldest first.
     call_why(id): GET "/v1/calls/{id}/why" -> [Explanation],
-        "why" [Queues, Queues, No], Standard, errors [404];
+        "why" [Queues, Queues, No], Standard, errors [404],
+        ui [Title("Routing decisions"), Key("index"), Fields("at queue strategy winners waited_ms")];
     /// Returns a one-sentence summary of a call or conversation.
     call_summary(id): GET "/v1/calls/{id}/sentence" -> CallExplanation,
-        "why" [Queues, Queues, No], Standard, errors [404];
+        "why" [Queues, Queues, No], Standard, errors [404], ui [Title("call explain")];
     /// Returns a call's SIP trace and routing decisions. Available after the call ends, while nodes retain its
     /// messages.
     call_ladder(id): GET "/v1/calls/{id}/ladder" -> Ladder,
-        "call ladder" [No, No, No], Standard, errors [404];
+        "call ladder" [No, No, No], Standard, errors [404], ui [Hidden];
     /// Lists call detail records (CDRs), oldest first, or the most recent with `last`.
     cdr_list(): GET "/v1/cdrs" query(CdrQuery) -> [Cdr],
-        "cdr list" [Queues, Queues, Own], Standard, errors [400];
+        "cdr list" [Queues, Queues, Own], Standard, errors [400], ui [Hidden];
     /// Returns a page of CDRs with the cursor for the next page.
     cdr_page(): GET "/v1/cdrs/page" query(CdrQuery) -> CdrPage,
-        "cdr list" [Queues, Queues, Own], Standard, errors [400];
+        "cdr list" [Queues, Queues, Own], Standard, errors [400],
+        ui [Title("Call history"), Key("call"), Item("/v1/cdrs/{call}"), Item("/v1/recordings/{call}"),
+            Fields("started_at from to queue agent talk_ms disposition")];
     /// Returns a CDR by call id or CDR id.
     cdr_show(id): GET "/v1/cdrs/{id}" -> Cdr,
         "cdr show" [Queues, Queues, Own], Standard, errors [404];

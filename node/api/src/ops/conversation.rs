@@ -10,13 +10,15 @@ operations! {
     ///
     /// Agents get their own. With `customer`, `address` or `related` they get those of their queues, which is audited.
     interaction_list(): GET "/v1/interactions" query(ConversationQuery) -> [Conversation],
-        "interaction list" [Queues, Queues, Own], Standard, errors [400];
+        "interaction list" [Queues, Queues, Own], Standard, errors [400],
+        ui [Title("Conversations"), Fields("started_at channel state address queue agent subject")];
     /// Returns an open or closed conversation.
     interaction_show(id): GET "/v1/interactions/{id}" -> Conversation,
         "interaction show" [Queues, Queues, Own], Standard, errors [404];
     /// Lists a conversation's messages and internal notes, oldest first.
     interaction_transcript(id): GET "/v1/interactions/{id}/messages" query(MessageQuery) -> [ConversationMessage],
-        "interaction transcript" [Queues, Client, Own], Standard, errors [404];
+        "interaction transcript" [Queues, Client, Own], Standard, errors [404],
+        ui [Key("seq"), Fields("at sender text status")];
     /// Downloads an attachment. It is never served with the sender's media type, so a browser does not run it.
     interaction_attachment(id, attachment):
         GET "/v1/interactions/{id}/attachments/{attachment}" -> ("application/octet-stream"),
@@ -29,13 +31,16 @@ operations! {
         "interaction preview" [Queues, Client, Own], Standard, errors [400, 404, 409];
     /// Lists the connected mailboxes, with the progress of importing their existing mail.
     interaction_imports(): GET "/v1/email-imports" -> [MailboxImport],
-        "interaction imports" [No, No, No], Standard;
+        "interaction imports" [No, No, No], Standard,
+        ui [Title("E-mail imports"), Fields("account state imported remaining failed")];
     /// Sends an e-mail, SMS or messenger message. A reply enters the account's queue.
     interaction_send(): POST "/v1/interactions" body(NewConversation) -> ConversationMessage,
-        "interaction send" [Queues, No, Own], Message, errors [400, 404, 409, 413];
+        "interaction send" [Queues, No, Own], Message, errors [400, 404, 409, 413],
+        ui [Fields("account to subject text")];
     /// Sends a reply, forwards an e-mail, or adds an internal note.
     interaction_reply(id): POST "/v1/interactions/{id}/messages" body(NewConversationMessage) -> ConversationMessage,
-        "interaction reply" [Queues, No, Own], Message + Essential, errors [400, 404, 409, 413];
+        "interaction reply" [Queues, No, Own], Message + Essential, errors [400, 404, 409, 413],
+        ui [Fields("text note")];
     /// Uploads an attachment for a new conversation. It expires after a day unless this token sends it.
     attachment_upload(): POST "/v1/attachments" query(AttachmentQuery) body(FileBody) -> MessageAttachment,
         "interaction upload" [House, No, Own], Message, errors [400, 413];
@@ -44,7 +49,7 @@ operations! {
         "interaction upload" [Queues, No, Own], Message, errors [400, 404, 413];
     /// Returns a conversation's draft, which may be empty.
     interaction_draft(id): GET "/v1/interactions/{id}/draft" -> ConversationDraft,
-        "interaction draft" [Queues, No, Own], Standard, errors [404];
+        "interaction draft" [Queues, No, Own], Standard, errors [404], ui [Hidden];
     /// Saves the text, attachments and recipients of a draft. The agent's next message deletes it, unless only one of the two is a reply to the customer.
     interaction_save_draft(id): PUT "/v1/interactions/{id}/draft" body(NewConversationMessage) -> ConversationDraft,
         "interaction draft" [No, No, Own], Message, errors [404, 409, 413];
@@ -53,19 +58,20 @@ operations! {
         "interaction command" [Queues, No, Own], Message + Essential, errors [400, 404, 409];
     /// Shows or hides the typing indicator in the visitor's chat widget. Other channels ignore it.
     interaction_typing(id): PUT "/v1/interactions/{id}/typing" body(ChatTyping) -> ChatTyping,
-        "interaction typing" [Queues, No, Own], Message + Essential, errors [404];
+        "interaction typing" [Queues, No, Own], Message + Essential, errors [404], ui [Hidden];
     /// Applies commands to several conversations, with a result for each.
     interaction_bulk(): POST "/v1/interaction-commands" body(ConversationBulk) -> [ConversationBulkResult],
-        "interaction command" [Queues, No, Own], Message + Essential, errors [400];
+        "interaction command" [Queues, No, Own], Message + Essential, errors [400], ui [Hidden];
     /// Deletes a conversation with its messages, attachments and timeline entry. Unsent messages are cancelled.
     interaction_delete(id): DELETE "/v1/interactions/{id}" -> Conversation,
         "interaction delete" [No, No, No], Standard, errors [404];
     /// Lists set-aside, failed and unknown messages that nobody has retried or dismissed, newest first.
     interaction_problems(): GET "/v1/message-problems" query(ProblemQuery) -> [MessageProblem],
-        "interaction problems" [Queues, Queues, Own], Standard;
+        "interaction problems" [Queues, Queues, Own], Standard,
+        ui [Key("interaction seq"), Fields("at account address status error")];
     /// Returns an agent's offered, active and owned conversations.
     interaction_inbox(id): GET "/v1/agents/{id}/inbox" query(InboxQuery) -> AgentInbox,
-        "interaction inbox" [Queues, No, Own], Standard, errors [404];
+        "interaction inbox" [Queues, No, Own], Standard, errors [404], ui [Hidden];
 }
 
 /// The precondition of a command.

@@ -8,70 +8,77 @@ use crate::*;
 operations! {
     /// Searches products for a lead.
     product_search(): GET "/v1/desk/products" query(ProductQuery) -> [DeskProduct],
-        "products for a lead" [House, No, Own], Standard, errors [403, 404];
+        "products for a lead" [House, No, Own], Standard, errors [403, 404], ui [Hidden];
     /// Lists customers by id, number, name or segment.
     customer_list(): GET "/v1/customers" query(CustomerQuery) -> [Customer],
-        "customer list" [All, No, No], Standard;
+        "customer list" [All, No, No], Standard,
+        ui [Title("Customer list"), Fields("id name numbers tier tags owner last_contact_at")];
     /// Returns a customer with recent contacts, newest first. The id of a merged customer resolves to the surviving
     /// one.
     customer_show(id): GET "/v1/customers/{id}" query(PageQuery) -> CustomerCard,
         "customer show" [House, No, Own], Standard, errors [404];
     /// Creates a customer with a generated id.
     customer_create(): POST "/v1/customers" body(CustomerProfile) -> Customer,
-        "customer create" [All, No, No], Standard, errors [400];
+        "customer create" [All, No, No], Standard, errors [400],
+        ui [Title("customer add"), Fields("name numbers tier tags fields")];
     /// Creates or replaces a customer.
     customer_replace(id): PUT "/v1/customers/{id}" body(CustomerProfile) -> Customer,
-        "customer edit" [All, No, No], Standard, errors [400, 409];
+        "customer edit" [All, No, No], Standard, errors [400, 409], ui [Hidden];
     /// Partially updates a customer.
     customer_edit(id): PATCH "/v1/customers/{id}" body(CustomerPatch) -> Customer,
-        "customer edit" [All, No, No], Standard, errors [400, 404, 409];
+        "customer edit" [All, No, No], Standard, errors [400, 404, 409], ui [Fields("name numbers tier tags fields")];
     /// Deletes a customer with their timeline, records, cases, conversations and history. CDRs are retained.
     customer_remove(id): DELETE "/v1/customers/{id}" -> _,
         "customer remove" [All, No, No], Untimed, errors [404];
     /// Merges a customer into another, moving numbers, contacts, records, cases, campaign tasks and history. The
     /// target's field values take precedence; the source fills empty fields.
     customer_merge(id): POST "/v1/customers/{id}/merge" body(MergeRequest) -> CustomerMerge,
-        "customer merge" [All, No, No], Standard, errors [400, 404, 409];
+        "customer merge" [All, No, No], Standard, errors [400, 404, 409], ui [Destructive];
     /// Imports a batch of customers.
     customer_import(): POST "/v1/customers/import" body(CustomerUpload) -> CustomerImport,
-        "customer import" [All, No, No], Import, errors [400, 409, 503];
+        "customer import" [All, No, No], Import, errors [400, 409, 503], ui [Hidden];
     /// Validates rows without storing them, and returns the invalid ones.
     import_check(): POST "/v1/imports/check" body(ImportCheck) -> [CustomerReject],
-        "import check" [Queues, No, No], Import, errors [400];
+        "import check" [Queues, No, No], Import, errors [400], ui [Hidden];
     /// Lists running and finished imports.
     import_batch_list(): GET "/v1/imports" -> [CustomerImport],
-        "imports of customers" [All, No, No], Standard;
+        "imports of customers" [All, No, No], Standard,
+        ui [Fields("id state rows created updated rejected began_at")];
     /// Returns an import's progress.
     import_batch_show(id): GET "/v1/imports/{id}" -> CustomerImport,
-        "imports of customers" [All, No, No], Standard, errors [404];
+        "imports of customers" [All, No, No], Standard, errors [404], ui [Title("import status")];
     /// Lists an import's rejected rows in file order.
     import_rejects(id): GET "/v1/imports/{id}/rejects" query(PageQuery) -> [CustomerReject],
-        "imports of customers" [All, No, No], Standard;
+        "imports of customers" [All, No, No], Standard, ui [Title("Rejected rows")];
     /// Lists the imports of the last 30 days that changed something, oldest first.
     import_list(): GET "/v1/import-runs" query(ImportRunQuery) -> [ImportRun],
-        "import list" [All, No, No], Standard, errors [400];
+        "import list" [All, No, No], Standard, errors [400], ui [Fields("import state began_at created updated by")];
     /// Returns a run, with the progress of its undo. The id of an upload selects its latest run.
     import_show(id): GET "/v1/import-runs/{id}" -> ImportRun,
         "import show" [All, No, No], Standard, errors [404];
     /// Lists the rows that the undo of a run has spared so far, in import order.
     import_spared(id): GET "/v1/import-runs/{id}/spared" query(ImportRunQuery) -> [SparedRow],
-        "import spared" [All, No, No], Standard, errors [400, 404];
+        "import spared" [All, No, No], Standard, errors [400, 404],
+        ui [Title("Rows kept by undo"), Fields("kind id number reason")];
     /// Starts to undo a run in the background; poll it until its state is `undone`. Repeating the request retries the
     /// spared rows.
     import_undo(id): POST "/v1/import-runs/{id}/undo" -> ImportRun,
-        "import undo" [All, No, No], Standard, errors [404, 503];
+        "import undo" [All, No, No], Standard, errors [404, 503], ui [Destructive];
     /// Looks up a phone number in an external CRM from this node. Stores nothing.
     customer_fetch(): GET "/v1/card" query(ScreenPopQuery) -> ScreenPopTest,
         "customer fetch" [No, No, No], Standard, errors [400, 404];
     /// Lists calls pending write-back to an external CRM, oldest first. The list is truncated per CRM.
     write_back_list(): GET "/v1/unwritten" -> [PendingWriteBack],
-        "calls not written yet" [All, No, No], Standard;
+        "calls not written yet" [All, No, No], Standard,
+        ui [Title("CRM write-backs"), Key("crm call"), Fields("crm name number since_at agent")];
     /// Returns a customer's retained history, newest first. Versions of merged customers follow, unless `at` is set.
     customer_history(id): GET "/v1/customers/{id}/history" query(VersionQuery) -> [PastVersion],
-        "customer history" [All, No, No], Standard, errors [404];
+        "customer history" [All, No, No], Standard, errors [404],
+        ui [Title("Customer history"), Fields("version from_at by texts")];
     /// Lists the configured segments and computed values with their customer counts.
     segment_list(): GET "/v1/segments" -> CustomerSegments,
-        "segment list" [All, All, No], Standard;
+        "segment list" [All, All, No], Standard,
+        ui [Title("Segment list"), Rows("segments"), Fields("name title customers tier when")];
     /// Previews a formula by scanning for matching customers for a few seconds. Saves nothing.
     segment_try(): GET "/v1/segments/try" query(SegmentTestQuery) -> SegmentPreview,
         "segment try" [All, No, No], Standard, errors [400, 404];
@@ -80,12 +87,12 @@ operations! {
         "customer steps" [All, All, No], Standard, errors [400];
     /// Lists record types and their fields, starting with the customer fields.
     record_kinds(): GET "/v1/kinds" -> [Kind],
-        "record kinds" [House, House, Yes], Standard;
+        "record kinds" [House, House, Yes], Standard, ui [Title("Record types"), Item("/v1/records/{name}")];
     /// Lists records of one type, by id or by customer.
     ///
     /// The type `contact` lists all customers' contacts, with the fields used for import.
     record_list(kind): GET "/v1/records/{kind}" query(RecordQuery) -> [Record],
-        "record list" [House, No, Own], Standard, errors [400, 404];
+        "record list" [House, No, Own], Standard, errors [400, 404], ui [Fields("id customer fields updated_at")];
     /// Returns a record.
     record_show(kind, id): GET "/v1/records/{kind}/{id}" -> Record,
         "record show" [House, No, Own], Standard, errors [404];
@@ -94,7 +101,7 @@ operations! {
         "record create" [All, No, No], Standard, errors [400, 404];
     /// Creates or replaces a record.
     record_replace(kind, id): PUT "/v1/records/{kind}/{id}" body(RecordRequest) -> Record,
-        "record set" [All, No, No], Standard, errors [400, 404, 409];
+        "record set" [All, No, No], Standard, errors [400, 404, 409], ui [Hidden];
     /// Partially updates a record.
     record_set(kind, id): PATCH "/v1/records/{kind}/{id}" body(RecordPatch) -> Record,
         "record set" [All, No, No], Standard, errors [400, 404, 409];
@@ -106,34 +113,37 @@ operations! {
     /// The type `contact` imports contact history, with the fields `date`, `direction`, `channel`, `disposition`,
     /// `seconds`, `agent`, `outcome` and `note`.
     record_import(kind): POST "/v1/records/{kind}/import" body(RecordUpload) -> CustomerImport,
-        "record import" [All, No, No], Import, errors [400, 404, 409, 503];
+        "record import" [All, No, No], Import, errors [400, 404, 409, 503], ui [Hidden];
     /// Returns a record's retained history, newest first.
     record_history(kind, id): GET "/v1/records/{kind}/{id}/history" query(VersionQuery) -> [PastVersion],
-        "record history" [All, No, No], Standard, errors [404];
+        "record history" [All, No, No], Standard, errors [404],
+        ui [Title("Record history"), Fields("version from_at by texts")];
     /// Lists open cases by due date, then closed cases, newest first.
     case_list(): GET "/v1/cases" query(CaseQuery) -> CasePage,
-        "case list" [Queues, Client, Own], Standard, errors [400, 404];
+        "case list" [Queues, Client, Own], Standard, errors [400, 404],
+        ui [Fields("subject kind state owner due_at name")];
     /// Returns a case with its notes.
     case_show(id): GET "/v1/cases/{id}" -> Case,
         "case show" [Queues, Client, Own], Standard, errors [404];
     /// Opens a case.
     case_open(): POST "/v1/cases" body(CaseRequest) -> Case,
-        "case open" [House, No, Own], Standard, errors [400, 404, 409];
+        "case open" [House, No, Own], Standard, errors [400, 404, 409], ui [Fields("kind subject customer")];
     /// Updates a case's owner, step, due date or state, or adds a note.
     case_edit(id): PATCH "/v1/cases/{id}" body(CaseRequest) -> Case,
-        "case edit" [House, No, Own], Standard, errors [400, 404, 409];
+        "case edit" [House, No, Own], Standard, errors [400, 404, 409], ui [Fields("subject note state owner due")];
     /// Deletes a case and its history.
     case_delete(id): DELETE "/v1/cases/{id}" -> _,
         "case delete" [No, No, No], Standard, errors [404];
     /// Returns a case's retained history, newest first.
     case_history(id): GET "/v1/cases/{id}/history" query(VersionQuery) -> [PastVersion],
-        "case history" [All, No, No], Standard, errors [404];
+        "case history" [All, No, No], Standard, errors [404],
+        ui [Title("Case history"), Fields("version from_at by texts")];
     /// Counts open cases, and cases opened and closed per day, by type, product, owner or client.
     case_count(): GET "/v1/cases/count" query(CaseCountQuery) -> CaseCounts,
         "case count" [Queues, Queues, No], Standard, errors [400];
     /// Lists the configured case types.
     case_kinds(): GET "/v1/cases/kinds" -> [CaseKind],
-        "case kinds" [House, House, Yes], Standard;
+        "case kinds" [House, House, Yes], Standard, ui [Title("Case types"), Fields("name title due owner campaign")];
     /// Exports a person's data (GDPR access request) as a ZIP file: a readable page, a machine-readable copy,
     /// recordings and voicemail.
     customer_data(): GET "/v1/person/data" query(PersonQuery) -> ("application/zip"),
@@ -141,19 +151,21 @@ operations! {
     /// Erases a person (GDPR): immediately from the database, indexes, events, audit log, recordings and voicemail, and
     /// within a day from all nodes' disks. CDRs are anonymised.
     customer_erase(): POST "/v1/erasures" body(ErasureRequest) -> Erasure,
-        "customer erase" [No, No, No], Standard, errors [400, 404, 409, 503];
+        "customer erase" [No, No, No], Standard, errors [400, 404, 409, 503],
+        ui [Aliases("forget gdpr"), Fields("customer number"), Destructive];
     /// Counts what an erasure would change, by table. It scans all personal data, which may take minutes.
     customer_erasure_preview(): GET "/v1/erasures/preview" query(PersonQuery) -> ErasurePreview,
         "customer erase preview" [No, No, No], Untimed, errors [400, 404, 503];
     /// Lists erasures, newest first: all that await a node's confirmation, and the last 100 others.
     customer_erasures(): GET "/v1/erasures" -> [Erasure],
-        "customer erasures" [All, No, No], Standard;
+        "customer erasures" [All, No, No], Standard, ui [Fields("asked_at by state calls recordings messages")];
     /// Lists CRM syncs.
     customer_copies(): GET "/v1/copies" -> [CustomerSync],
-        "customer copies" [All, No, No], Standard;
+        "customer copies" [All, No, No], Standard,
+        ui [Title("CRM syncs"), Fields("name state rows rejected next_at why")];
     /// Starts a full CRM sync.
     customer_copy(name): POST "/v1/copies/{name}/run" -> _,
-        "customer copy" [All, No, No], Standard, errors [404];
+        "customer copy" [All, No, No], Standard, errors [404], ui [Title("customer sync")];
 }
 
 /// Case filters.

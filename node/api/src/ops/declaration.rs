@@ -36,6 +36,43 @@ pub struct Operation {
     pub response: Content,
     /// The error statuses that OpenAPI lists.
     pub errors: &'static [u16],
+    /// How the console presents it, where the defaults do not fit.
+    pub hints: &'static [Hint],
+}
+
+impl Operation {
+    /// Its unique id: the `type` of a command, or else `METHOD PATH`.
+    pub fn id(&self) -> String {
+        self.command
+            .map_or_else(|| format!("{} {}", self.method, self.path), str::to_owned)
+    }
+}
+
+/// Overrides what the console derives from a declaration. Field names are separated by spaces.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hint {
+    /// The label. Defaults to the last path segment for a list, and otherwise to the name.
+    Title(&'static str),
+    /// Further words that find it.
+    Aliases(&'static str),
+    /// The columns of a list, or the leading fields of a form.
+    Fields(&'static str),
+    /// The fields that identify a row. Defaults to `id`, `cursor`, `name` or the first column.
+    Key(&'static str),
+    /// The field with the rows, for a response that is neither an array nor a `…Page`.
+    Rows(&'static str),
+    /// A row's path, with its fields in braces; operations below it act on the row. Defaults to `PATH/{KEY}`.
+    Item(&'static str),
+    /// The input by which other operations refer to a row. Defaults to `agent` for `agent list`.
+    Noun(&'static str),
+    /// The code of the alarm that names faulty rows.
+    Alarm(&'static str),
+    /// The response field with a credential, which stays on screen until dismissed.
+    Secret(&'static str),
+    /// Needs confirmation, as every `DELETE` and command does.
+    Destructive,
+    /// Not offered: it uploads a file, duplicates another operation, or serves a particular client.
+    Hidden,
 }
 
 /// Who may use an operation.
@@ -170,7 +207,8 @@ macro_rules! operations {
         $(#[doc = $doc:literal])+
         $id:ident($($param:ident $(: $param_type:ident)? $(= $param_doc:literal)?),*):
         $method:ident $path:literal $(query($($query:ident),+))? $(body($body:tt))? -> $response:tt,
-        $name:literal $access:tt, $class:ident $(+ $flag:ident)* $(, errors [$($error:literal),+])?;
+        $name:literal $access:tt, $class:ident $(+ $flag:ident)* $(, errors [$($error:literal),+])?
+        $(, ui [$($hint:ident $(($hint_text:literal))?),+])?;
     )+) => {
         pub(super) const DECLARED: &[&super::Operation] = &[$($id::OPERATION),+];
         $(
@@ -210,6 +248,7 @@ macro_rules! operations {
                     body: operations!(@content $($body)?),
                     response: operations!(@content $response),
                     errors: &[$($($error),+)?],
+                    hints: &[$($(decl::Hint::$hint $(($hint_text))?),+)?],
                 };
             }
         )+

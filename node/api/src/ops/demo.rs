@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 operations! {
     /// Load synthetic history. Only the demo site accepts it.
     demo_history(): POST "/v1/demo/history" body(DemoHistory) -> _,
-        "demo history" [No, No, No], Import, errors [400, 409];
+        "demo history" [No, No, No], Import, errors [400, 409], ui [Hidden];
 }
 
 /// A part of the demo's history. Its format is internal and may change.

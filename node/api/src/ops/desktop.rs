@@ -8,10 +8,10 @@ use crate::*;
 operations! {
     /// Returns the full state of an agent's desktop.
     agent_desk(): GET "/v1/desk" query(DeskQuery) -> Desk,
-        "agent desk" [House, No, Own], Standard, errors [400, 404];
+        "agent desk" [House, No, Own], Standard, errors [400, 404], ui [Hidden];
     /// Returns the calls, forwarding and voicemail counts of a portal user's extension.
     portal_show(): GET "/v1/portal" -> Portal,
-        "portal show" [No, No, No], Standard + Portal, errors [400];
+        "portal show" [No, No, No], Standard + Portal, errors [400], ui [Hidden];
     /// Searches the agents, extensions, queues and other transfer targets, with their presence.
     agent_directory(): GET "/v1/desk/directory" query(SearchQuery) -> DeskDirectory,
         "agent directory" [No, No, Own], Standard, errors [400];
@@ -33,7 +33,8 @@ operations! {
     /// Searches the FAQ, best match first. Phone numbers in answers are not masked: they are meant for callers and must
     /// survive export and re-import.
     faq_list(): GET "/v1/faq" query(FaqQuery) -> [Faq],
-        "faq list" [Queues, Queues, Yes], Standard;
+        "faq list" [Queues, Queues, Yes], Standard,
+        ui [Title("FAQ"), Key("question client"), Fields("question answer opened client")];
 }
 
 /// FAQ search parameters.

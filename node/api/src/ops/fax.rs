@@ -11,7 +11,8 @@ operations! {
         "fax lines" [Queues, Queues, Own], Standard;
     /// Lists sent and received faxes, newest first.
     fax_list(): GET "/v1/faxes" query(FaxQuery) -> [Fax],
-        "fax list" [Queues, Queues, Own], Standard, errors [400];
+        "fax list" [Queues, Queues, Own], Standard, errors [400],
+        ui [Fields("at direction number state pages error")];
     /// Returns a fax.
     fax_show(id): GET "/v1/faxes/{id}" -> Fax,
         "fax show" [Queues, Queues, Own], Standard, errors [404];

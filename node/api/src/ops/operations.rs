@@ -8,7 +8,7 @@ use crate::*;
 operations! {
     /// Lists active alarms, one per cause, most severe first.
     alarm_list(): GET "/v1/alarms" -> [Alarm],
-        "alarm list" [Queues, Queues, No], Standard;
+        "alarm list" [Queues, Queues, No], Standard, ui [Key("code about"), Fields("code severity what since_at")];
     /// Streams events over a WebSocket.
     events(): GET "/v1/events" query(EventQuery) -> _,
         "events" [Queues, Queues, Own], Untimed + Unlisted;
@@ -17,25 +17,27 @@ operations! {
         "alarm acknowledge" [All, No, No], Standard, errors [404, 503];
     /// Lists the copies of the reporting database, with their lag and backfill progress.
     reporting_status(): GET "/v1/reporting" -> [ReportingCopy],
-        "reporting status" [All, All, No], Standard;
+        "reporting status" [All, All, No], Standard,
+        ui [Title("Reporting databases"), Key("node database"), Fields("node database state lag_ms detail")];
     /// Starts rebuilding a copy of the reporting database, and returns its status.
     reporting_rebuild(): POST "/v1/reporting/rebuild" body(ReportingRebuild) -> [ReportingCopy],
-        "reporting rebuild" [No, No, No], Standard, errors [400, 404, 409, 503];
+        "reporting rebuild" [No, No, No], Standard, errors [400, 404, 409, 503], ui [Destructive];
     /// Lists undelivered jobs, dead letters first.
     job_list(): GET "/v1/jobs" query(JobFilter) -> [Job],
-        "job list" [No, No, No], Standard, errors [400];
+        "job list" [No, No, No], Standard, errors [400], ui [Fields("kind target state attempts error at entity")];
     /// Lists the job queues that have a backlog, dead letters or an open circuit breaker.
     job_status(): GET "/v1/job-queues" -> [JobQueue],
-        "job status" [No, No, No], Standard;
+        "job status" [No, No, No], Standard,
+        ui [Key("kind target"), Fields("kind target pending failed unknown paused error")];
     /// Queues jobs at once, and probes their providers. Without `state` or `id`, it takes failed and retrying jobs.
     job_retry(): POST "/v1/jobs/retry" body(JobFilter) -> JobsChanged,
-        "job retry" [No, No, No], Untimed, errors [400, 404, 409];
+        "job retry" [No, No, No], Untimed, errors [400, 404, 409], ui [Fields("state kind target")];
     /// Drops jobs without delivering them. Without `state` or `id`, it takes failed jobs.
     job_discard(): POST "/v1/jobs/discard" body(JobFilter) -> JobsChanged,
-        "job discard" [No, No, No], Untimed, errors [400, 404, 409];
+        "job discard" [No, No, No], Untimed, errors [400, 404, 409], ui [Fields("state kind target"), Destructive];
     /// Lists up to 10,000 dead letters per receiver, oldest first.
     dead_letter_list(): GET "/v1/dead-letters" -> [DeadLetter],
-        "dead-letter list" [No, No, No], Standard;
+        "dead-letter list" [No, No, No], Standard, ui [Fields("kind receiver reason rejected_at entity")];
     /// Queues dead letters for delivery. `selector` is an id, or the name of a receiver. Returns their `count`.
     dead_letter_resend(selector): POST "/v1/dead-letters/{selector}/resend" -> _,
         "dead-letter resend" [No, No, No], Standard, errors [404, 409];
@@ -47,10 +49,10 @@ operations! {
         "restore status" [All, All, No], Standard;
     /// Resumes one held item, or `all`, with its backlog. Returns the resumed items.
     restore_resume(id): POST "/v1/restore-holds/{id}/resume" -> [RestoreHold],
-        "restore resume" [No, No, No], Standard, errors [404];
+        "restore resume" [No, No, No], Standard, errors [404], ui [Destructive];
     /// Drops the backlog of `callbacks` or `notifications`, and ends its hold. Returns the item.
     restore_discard(id): POST "/v1/restore-holds/{id}/discard" -> [RestoreHold],
-        "restore discard" [No, No, No], Standard, errors [400, 404];
+        "restore discard" [No, No, No], Standard, errors [400, 404], ui [Destructive];
     /// Returns Prometheus metrics.
     metrics(): GET "/metrics" -> ("text/plain"),
         "metrics" [All, All, No], Standard;

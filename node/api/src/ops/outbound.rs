@@ -8,7 +8,7 @@ use crate::*;
 operations! {
     /// Lists campaigns in site file order.
     campaign_list(): GET "/v1/campaigns" -> [Campaign],
-        "campaign list" [Queues, Queues, Own], Standard;
+        "campaign list" [Queues, Queues, Own], Standard, ui [Fields("name state queue due left done reached")];
     /// Returns a campaign.
     campaign_show(name): GET "/v1/campaigns/{name}" -> Campaign,
         "campaign show" [Queues, Queues, Own], Standard, errors [404];
@@ -17,7 +17,8 @@ operations! {
         "campaign try" [All, No, No], Standard, errors [400, 404];
     /// Returns the answered and abandoned calls of a predictive campaign, oldest period first.
     campaign_compliance(name): GET "/v1/campaigns/{name}/compliance" query(ComplianceQuery) -> [Compliance],
-        "campaign compliance" [Queues, Queues, No], Standard, errors [404];
+        "campaign compliance" [Queues, Queues, No], Standard, errors [404],
+        ui [Fields("first_day last_day answered abandoned abandon_percent within_limit")];
     /// Pauses a campaign. Calls in progress continue.
     campaign_pause(name): POST "/v1/campaigns/{name}/pause" -> Campaign,
         "campaign pause" [Queues, No, No], Standard + Essential, errors [404];
@@ -26,10 +27,12 @@ operations! {
         "campaign resume" [Queues, No, No], Standard, errors [404];
     /// Imports rows into a campaign's list `default`. Do-not-call rows count as rejected.
     task_import(name): POST "/v1/campaigns/{name}/import" body(TaskUpload) -> TasksImported,
-        "task import" [Queues, No, No], Import, errors [400, 404, 409, 503];
+        "task import" [Queues, No, No], Import, errors [400, 404, 409, 503], ui [Hidden];
     /// Lists lead lists, by campaign and then oldest first.
     list_list(): GET "/v1/lists" query(LeadListQuery) -> [LeadList],
-        "list list" [Queues, Queues, No], Standard, errors [404, 409];
+        "list list" [Queues, Queues, No], Standard, errors [404, 409],
+        ui [Title("Lead lists"), Key("campaign name"), Item("/v1/campaigns/{campaign}/lists/{name}"),
+            Fields("campaign name state leads left reached priority")];
     /// Returns a lead list with its counters.
     list_show(name, list): GET "/v1/campaigns/{name}/lists/{list}" -> LeadList,
         "list show" [Queues, Queues, No], Standard, errors [404];
@@ -41,22 +44,24 @@ operations! {
         "list delete" [Queues, No, No], Standard + Essential, errors [404];
     /// Reopens the selected leads of a list. It is complete once the list's `operation` is `null`.
     list_recycle(name, list): POST "/v1/campaigns/{name}/lists/{list}/recycle" body(RecycleRequest) -> LeadList,
-        "list recycle" [Queues, No, No], Standard, errors [400, 404, 409];
+        "list recycle" [Queues, No, No], Standard, errors [400, 404, 409], ui [Destructive];
     /// Imports rows into a lead list, which is created if necessary.
     list_import(name, list): POST "/v1/campaigns/{name}/lists/{list}/leads" body(TaskUpload) -> TasksImported,
-        "list import" [Queues, No, No], Import, errors [400, 404, 409, 503];
+        "list import" [Queues, No, No], Import, errors [400, 404, 409, 503], ui [Hidden];
     /// Returns the leads of a list, in file order.
     list_export(name, list): GET "/v1/campaigns/{name}/lists/{list}/leads" query(LeadPageQuery) -> TaskPage,
-        "list export" [Queues, No, No], Standard, errors [400, 404];
+        "list export" [Queues, No, No], Standard, errors [400, 404],
+        ui [Item("/v1/tasks/{id}"), Fields("number name state result due_at")];
     /// Lists campaign tasks, newest first.
     task_list(): GET "/v1/tasks" query(TaskQuery) -> TaskPage,
-        "task list" [Queues, No, No], Standard, errors [400, 404];
+        "task list" [Queues, No, No], Standard, errors [400, 404],
+        ui [Fields("number name campaign state due_at agent")];
     /// Returns a task with its call attempts and their recordings.
     task_show(id): GET "/v1/tasks/{id}" -> Task,
         "task show" [Queues, No, No], Standard, errors [404];
     /// Creates a task, unless the customer already has an open one in the campaign.
     task_add(): POST "/v1/tasks" body(CreateTaskRequest) -> Task,
-        "task add" [Queues, No, No], Standard, errors [400, 404, 409];
+        "task add" [Queues, No, No], Standard, errors [400, 404, 409], ui [Fields("campaign number customer due")];
     /// Reschedules an open task. If it is a case's follow-up call, the case is updated too.
     task_edit(id): PATCH "/v1/tasks/{id}" body(TaskEdit) -> _,
         "task edit" [Queues, No, No], Standard, errors [400, 404, 409];
@@ -65,16 +70,18 @@ operations! {
         "task convert" [Queues, No, No], Standard, errors [404, 409];
     /// Cancels a task. Its history is retained.
     task_drop(id): DELETE "/v1/tasks/{id}" query(TaskDropQuery) -> _,
-        "task drop" [Queues, No, No], Standard, errors [404];
+        "task drop" [Queues, No, No], Standard, errors [404], ui [Title("task remove")];
     /// Returns the do-not-call (DNC) list for campaigns.
     dnc_list(): GET "/v1/optouts" query(DncQuery, DncList) -> [OptOut],
-        "optout list" [OrClient, No, No], Standard, errors [400];
+        "optout list" [OrClient, No, No], Standard, errors [400],
+        ui [Title("DNC list"), Key("number client"), Fields("number at by why client")];
     /// Adds numbers to the do-not-call (DNC) list. If any number is invalid, none is added.
     dnc_add(): POST "/v1/optouts" query(DncList) body(OptOutRequest) -> _,
-        "optout add" [OrClient, No, No], Standard + Essential, errors [400];
+        "optout add" [OrClient, No, No], Standard + Essential, errors [400],
+        ui [Title("DNC add"), Fields("numbers why")];
     /// Removes a number from the do-not-call (DNC) list.
     dnc_remove(number): DELETE "/v1/optouts/{number}" query(DncList) -> _,
-        "optout remove" [OrClient, No, No], Standard, errors [404];
+        "optout remove" [OrClient, No, No], Standard, errors [404], ui [Title("DNC remove")];
 }
 
 /// Pagination of a campaign preview.

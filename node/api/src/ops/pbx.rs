@@ -14,19 +14,20 @@ operations! {
         "extension trace" [No, No, No], Standard, errors [404];
     /// Lists business hours schedules.
     hours_list(): GET "/v1/hours" -> [Hours],
-        "hours list" [All, All, No], Standard;
+        "hours list" [All, All, No], Standard,
+        ui [Title("Business hours"), Fields("name state next_change_at numbers")];
     /// Returns a business hours schedule.
     hours_show(name): GET "/v1/hours/{name}" -> Hours,
         "hours show" [All, All, No], Standard, errors [404];
     /// Returns the business hours for a past or future date, according to the active site configuration.
     hours_day(name, date): GET "/v1/hours/{name}/days/{date}" -> HoursDay,
-        "hours show" [All, All, No], Standard, errors [400, 404];
+        "hours show" [All, All, No], Standard, errors [400, 404], ui [Title("hours on a date")];
     /// Tests how a call would be routed, without placing it.
     route_test(): GET "/v1/route" query(RouteTestQuery) -> RouteTest,
         "route test" [All, All, No], Standard, errors [400, 404];
     /// Lists blocked callers.
     blocklist_list(): GET "/v1/blocklist" -> [BlockedCaller],
-        "blocklist list" [All, No, No], Standard;
+        "blocklist list" [All, No, No], Standard, ui [Fields("caller reason calls added_by added_at")];
     /// Blocks callers: all of them, or none. Returns their entries.
     blocklist_add(): POST "/v1/blocklist" body(NewBlock) -> [BlockedCaller],
         "blocklist add" [All, No, No], Standard, errors [400, 409];
@@ -35,38 +36,42 @@ operations! {
         "blocklist remove" [All, No, No], Standard, errors [400, 404];
     /// Lists SIP registrations.
     registration_list(): GET "/v1/registrations" -> [Registration],
-        "registration list" [All, All, No], Standard;
+        "registration list" [All, All, No], Standard,
+        ui [Title("Phones"), Key("extension contact"), Item("/v1/extensions/{extension}"), Noun("extension")];
     /// Lists extensions.
     extension_list(): GET "/v1/extensions" -> [ExtensionInfo],
-        "extension list" [All, All, No], Standard;
+        "extension list" [All, All, No], Standard,
+        ui [Key("extension"), Fields("extension name registrations do_not_disturb forwards agents")];
     /// Returns an extension.
     extension_show(number): GET "/v1/extensions/{number}" -> ExtensionInfo,
         "extension show" [All, All, No], Standard, errors [404];
     /// Generates a new SIP password, which is returned only once, and drops the registrations of the extension's phones.
     extension_reset_password(number): POST "/v1/extensions/{number}/reset-password" -> GeneratedSecret,
-        "extension reset-password" [No, No, No], Standard + Essential, errors [404, 409];
+        "extension reset-password" [No, No, No], Standard + Essential, errors [404, 409],
+        ui [Secret("password"), Destructive];
     /// Imports extensions with existing passwords into the active site configuration, or updates them.
     ///
     /// Accepts JSON, or raw `text/csv` with `file`, `replace` and `dry_run` as query parameters.
     extension_import(): POST "/v1/extensions/import" body(ExtensionImport) -> ExtensionsImported,
-        "extension import" [No, No, No], Import, errors [404, 409, 422, 503];
+        "extension import" [No, No, No], Import, errors [404, 409, 422, 503], ui [Hidden];
     /// Lists provisioned phones.
     phone_list(): GET "/v1/phones" -> [Phone],
-        "phone list" [All, All, No], Standard;
+        "phone list" [All, All, No], Standard,
+        ui [Title("Provisioned phones"), Fields("mac extensions model label fetched_at")];
     /// Returns a provisioned phone.
     phone_show(mac): GET "/v1/phones/{mac}" -> Phone,
         "phone show" [All, All, No], Standard, errors [404];
     /// Adds a phone for provisioning. It can fetch its configuration and password from any node.
     phone_add(): POST "/v1/phones" body(PhoneRequest) -> Phone,
-        "phone add" [No, No, No], Standard, errors [400, 409, 503];
+        "phone add" [No, No, No], Standard, errors [400, 409, 503], ui [Secret("url")];
     /// Adds or updates provisioned phones in one atomic import.
     ///
     /// Accepts JSON, or raw `text/csv` with `file` and `dry_run` as query parameters.
     phone_import(): POST "/v1/phones/import" body(PhoneImport) -> PhonesImported,
-        "phone import" [No, No, No], Import, errors [409, 422, 503];
+        "phone import" [No, No, No], Import, errors [409, 422, 503], ui [Hidden];
     /// Allows a phone to fetch a password again, for example after a factory reset.
     phone_renew(mac): POST "/v1/phones/{mac}/renew" -> Phone,
-        "phone renew" [No, No, No], Standard, errors [404, 503];
+        "phone renew" [No, No, No], Standard, errors [404, 503], ui [Secret("url"), Destructive];
     /// Removes a phone and revokes its SIP credentials, so it can no longer register.
     phone_remove(mac): DELETE "/v1/phones/{mac}" -> _,
         "phone remove" [No, No, No], Standard, errors [404, 503];

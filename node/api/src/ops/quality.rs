@@ -8,7 +8,8 @@ use crate::*;
 operations! {
     /// Lists reviews, newest first. Agents and readers get only scored ones.
     review_list(): GET "/v1/reviews" query(ReviewFilter, ReviewQuery) -> [ReviewSummary],
-        "review list" [Queues, Client, Own], Standard, errors [400];
+        "review list" [Queues, Client, Own], Standard, errors [400],
+        ui [Fields("started_at agent state score_permille queue scorecard")];
     /// Returns a review with its scorecard, ratings, comments and replies.
     review_show(id): GET "/v1/reviews/{id}" -> ReviewDetail,
         "review show" [Queues, Client, Own], Standard, errors [404];
@@ -35,16 +36,17 @@ operations! {
         "review reply" [Queues, No, Own], Standard, errors [400, 404, 409];
     /// Closes a calibration, which reveals every reviewer's ratings.
     review_close(id): POST "/v1/reviews/{id}/close" -> ReviewDetail,
-        "review close" [Queues, No, No], Standard, errors [404, 409];
+        "review close" [Queues, No, No], Standard, errors [404, 409], ui [Destructive];
     /// Deletes an unscored review. Administrators can also delete a scored one, which withdraws its score.
     review_remove(id): DELETE "/v1/reviews/{id}" -> _,
         "review remove" [Queues, No, No], Standard, errors [404, 409];
     /// Returns mean scores, pass rates and critical errors, by the date of scoring.
     review_scores(): GET "/v1/quality/scores" query(ReviewFilter, ScoresQuery) -> [QualityScores],
-        "review scores" [Queues, Queues, Own], Standard, errors [400];
+        "review scores" [Queues, Queues, Own], Standard, errors [400],
+        ui [Title("Quality scores"), Fields("name reviews score_permille passed_permille critical_errors")];
     /// Returns the requester's reviewer name, role and available scorecards.
     review_context(): GET "/v1/quality" -> QualityContext,
-        "review context" [Queues, Client, Own], Standard;
+        "review context" [Queues, Client, Own], Standard, ui [Hidden];
 }
 
 /// Filters of reviews and scores.

@@ -8,7 +8,8 @@ use crate::*;
 operations! {
     /// Lists recordings, newest first.
     recording_list(): GET "/v1/recordings" query(RecordingQuery) -> [Recording],
-        "recording list" [Queues, Client, Own], Standard, errors [400];
+        "recording list" [Queues, Client, Own], Standard, errors [400],
+        ui [Fields("began_at from to length_ms agents queue held")];
     /// Returns a recording with its duration, gaps and replica count.
     recording_show(id): GET "/v1/recordings/{id}" -> Recording,
         "recording show" [Queues, Client, Own], Standard, errors [404];
@@ -18,7 +19,7 @@ operations! {
         "recording export" [Queues, Client, No], Standard, errors [404, 503];
     /// Creates a browser playback link that is valid for one hour and needs no token.
     recording_link(id): POST "/v1/recordings/{id}/link" -> RecordingLink,
-        "recording link" [Queues, No, No], Standard, errors [404, 503];
+        "recording link" [Queues, No, No], Standard, errors [404, 503], ui [Secret("path")];
     /// Calls a phone and plays a recording. DTMF 4 rewinds and 6 skips ahead by ten seconds.
     recording_play(id): POST "/v1/recordings/{id}/play" body(PlaybackTarget) -> _,
         "recording play" [Queues, No, No], Standard, errors [404, 409, 503];
@@ -27,7 +28,7 @@ operations! {
         "recording mark" [Queues, No, No], Standard, errors [404, 409, 503];
     /// Places or releases a legal hold, which exempts a recording from the retention period.
     recording_hold(id): PUT "/v1/recordings/{id}/hold" body(LegalHoldRequest) -> _,
-        "recording hold, release" [No, No, No], Standard, errors [404, 503];
+        "recording hold, release" [No, No, No], Standard, errors [404, 503], ui [Destructive];
     /// Deletes a recording. Its audio is purged within ten minutes.
     recording_remove(id): DELETE "/v1/recordings/{id}" -> _,
         "recording remove" [No, No, No], Standard, errors [404, 409, 503];

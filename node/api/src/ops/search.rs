@@ -8,7 +8,8 @@ use crate::*;
 operations! {
     /// Searches calls, notes, conversations, cases and transcripts, newest first.
     history_search(): GET "/v1/search" query(FullTextQuery) -> SearchPage,
-        "search" [Queues, Queues, Own], Standard, errors [400, 404, 503];
+        "search" [Queues, Queues, Own], Standard, errors [400, 404, 503],
+        ui [Title("Full-text search"), Key("kind id"), Fields("at kind snippet agent")];
 }
 
 /// Search parameters.

@@ -8,7 +8,8 @@ use crate::*;
 operations! {
     /// Lists outbound call limits that are configured or in use, and client quotas. A client sees only its quotas.
     limit_list(): GET "/v1/limits" -> [Limit],
-        "limit list" [OrClient, OrClient, No], Standard;
+        "limit list" [OrClient, OrClient, No], Standard,
+        ui [Key("of limit"), Fields("of limit used most reached_at")];
     /// Returns the limits of an extension (`extension:1001` or `1001`), client (`client:acme`) or trunk
     /// (`trunk:carrier`), with the calls they recently rejected or disconnected.
     limit_show(of): GET "/v1/limits/{of}" -> LimitReport,
@@ -18,37 +19,38 @@ operations! {
         "certificate show" [No, No, No], Standard, errors [404];
     /// Installs or replaces the certificate for the `[web]` name on all nodes. Connections and calls continue.
     certificate_install(): PUT "/v1/certificate" body(CertificateUpload) -> InstalledCertificate,
-        "certificate install" [No, No, No], Standard, errors [400, 409];
+        "certificate install" [No, No, No], Standard, errors [400, 409], ui [Hidden];
     /// Removes the certificate. Nodes fall back to `[tls]` in their node files, or to the cluster's CA.
     certificate_remove(): DELETE "/v1/certificate" -> _,
         "certificate remove" [No, No, No], Standard, errors [404];
     /// Lists IP addresses banned after failed authentication or account scanning.
     ban_list(): GET "/v1/bans" -> [Ban],
-        "ban list" [All, All, No], Standard;
+        "ban list" [All, All, No], Standard,
+        ui [Key("source account node"), Fields("source account why until_at reason")];
     /// Temporarily bans an IP address or network. Phones already registered from it are unaffected.
     ban_add(): POST "/v1/bans" body(NewBan) -> ManualBan,
-        "ban add" [All, No, No], Standard, errors [400, 409, 503];
+        "ban add" [All, No, No], Standard, errors [400, 409, 503], ui [Destructive];
     /// Lifts a ban. The source is banned again if the abuse continues.
     ban_lift(source): DELETE "/v1/bans/{source}" -> _,
         "ban lift" [All, No, No], Standard, errors [400, 404, 503];
     /// Lists the users that the caller may manage.
     user_list(): GET "/v1/users" -> [User],
-        "user list" [Queues, No, No], Account;
+        "user list" [Queues, No, No], Account, ui [Fields("name role login disabled queues last_login_at client")];
     /// Adds a user, and returns the invitation link.
     user_add(): POST "/v1/users" body(NewUser) -> UserInvitation,
-        "user add" [Queues, No, No], Account, errors [400, 404, 409];
+        "user add" [Queues, No, No], Account, errors [400, 404, 409], ui [Fields("name role queues"), Secret("link")];
     /// Discards a user's password, single sign-on identity, TOTP key, PIN and sessions, and returns a new invitation link.
     user_reset(name): POST "/v1/users/{name}/reset" -> UserInvitation,
-        "user reset" [Queues, No, No], Account + Essential, errors [404];
+        "user reset" [Queues, No, No], Account + Essential, errors [404], ui [Secret("link"), Destructive];
     /// Sets an agent's hot desking PIN, and lifts its lockout.
     user_pin(name): PUT "/v1/users/{name}/pin" body(AgentPin) -> AgentPin,
-        "user pin" [Queues, No, No], Account + Essential, errors [400, 404];
+        "user pin" [Queues, No, No], Account + Essential, errors [400, 404], ui [Secret("pin"), Destructive];
     /// Ends all sessions of a user, and signs the agent out.
     user_logout(name): POST "/v1/users/{name}/logout" -> _,
-        "user logout" [Queues, No, No], Account + Essential, errors [404];
+        "user logout" [Queues, No, No], Account + Essential, errors [404], ui [Destructive];
     /// Ends a user's sessions, event streams and softphone registrations, signs the agent out, and refuses further logins.
     user_disable(name): POST "/v1/users/{name}/disable" -> _,
-        "user disable" [Queues, No, No], Account + Essential, errors [404, 409];
+        "user disable" [Queues, No, No], Account + Essential, errors [404, 409], ui [Destructive];
     /// Lets a disabled user log in again, with the same credentials.
     user_enable(name): POST "/v1/users/{name}/enable" -> _,
         "user enable" [Queues, No, No], Account + Essential, errors [404, 409];
@@ -58,42 +60,46 @@ operations! {
     /// Shows the user or token that made the request.
     session_show(): GET "/v1/session" -> LoginSession,
         "session show" [Yes, Yes, Yes], Account + Portal;
+    /// Lists the operations that the caller may use on at least one object, as `METHOD PATH` or a command's `type`.
+    session_permissions(): GET "/v1/session/permissions" -> [String],
+        "session permissions" [Yes, Yes, Yes], Account, ui [Hidden];
     /// Returns the session cookie as a bearer token, with which a page fails over to other nodes' addresses.
     session_token(): POST "/v1/session/token" -> SessionToken,
-        "session token" [Yes, Yes, Yes], Account + Essential + Portal, errors [400];
+        "session token" [Yes, Yes, Yes], Account + Essential + Portal, errors [400], ui [Hidden];
     /// Changes the user's password, and ends the user's other sessions.
     account_password(): PUT "/v1/session/password" body(PasswordChange) -> _,
-        "account password" [Yes, Yes, Yes], Account + Essential + Portal, errors [400];
+        "account password" [Yes, Yes, Yes], Account + Essential + Portal, errors [400], ui [Hidden];
     /// Generates a TOTP key, which `PUT` then enables.
     account_totp_key(): POST "/v1/session/totp" -> TotpKey,
-        "account totp" [Yes, Yes, Yes], Account + Essential + Portal, errors [400];
+        "account totp" [Yes, Yes, Yes], Account + Essential + Portal, errors [400], ui [Hidden];
     /// Enables or disables TOTP, and ends the user's other sessions.
     account_totp(): PUT "/v1/session/totp" body(TotpChange) -> _,
-        "account totp" [Yes, Yes, Yes], Account + Essential + Portal, errors [400];
+        "account totp" [Yes, Yes, Yes], Account + Essential + Portal, errors [400], ui [Hidden];
     /// Sets the agent's own hot desking PIN.
     account_pin(): PUT "/v1/session/pin" body(AgentPin) -> AgentPin,
         "account pin" [No, No, Own], Account + Essential, errors [400];
     /// Signs the agent out, ends the session and clears its cookie. An access token stays valid.
     logout(): POST "/v1/logout" -> _,
-        "logout" [Yes, Yes, Yes], Account + Essential + Portal, errors [503];
+        "logout" [Yes, Yes, Yes], Account + Essential + Portal, errors [503], ui [Hidden];
     /// Creates an access token. The secret is returned only once, in this response.
     token_create(): POST "/v1/tokens" body(TokenRequest) -> NewToken,
-        "token create" [ClientAdmin, No, No], Standard, errors [400, 404, 409];
+        "token create" [ClientAdmin, No, No], Standard, errors [400, 404, 409],
+        ui [Title("token add"), Fields("name role queues days"), Secret("token")];
     /// Lists active access tokens, without their secrets.
     token_list(): GET "/v1/tokens" -> [Token],
-        "token list" [ClientAdmin, No, No], Standard;
+        "token list" [ClientAdmin, No, No], Standard, ui [Fields("name role queues expires_at created_by id")];
     /// Revokes an access token by id or name.
     token_revoke(id): DELETE "/v1/tokens/{id}" -> _,
         "token revoke" [ClientAdmin, No, No], Standard, errors [404];
     /// Rotates the admin token. Every node revokes the old token and writes the new one to its token file.
     token_renew_admin(): POST "/v1/tokens/renew-admin" -> AdminToken,
-        "token renew-admin" [No, No, No], Standard + Essential, errors [503];
+        "token renew-admin" [No, No, No], Standard + Essential, errors [503], ui [Secret("token"), Destructive];
     /// Lists audit log entries, newest first.
     audit(): GET "/v1/audit" query(AuditQuery) -> [AuditEntry],
-        "audit" [No, No, No], Standard, errors [400];
+        "audit" [No, No, No], Standard, errors [400], ui [Title("Audit log"), Fields("at by what on outcome error")];
     /// List security findings in the site configuration and tokens.
     audit_findings(): GET "/v1/audit/findings" -> [AuditFinding],
-        "audit findings" [No, No, No], Standard;
+        "audit findings" [No, No, No], Standard, ui [Title("Security findings")];
     /// Logs in with a password. Returns a bearer token, or sets a cookie if `X-Requested-With: strowger` is sent.
     login(): POST "/v1/login" body(LoginRequest) -> SessionToken,
         "login" Public, Login, errors [401, 429];

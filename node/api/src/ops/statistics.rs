@@ -14,10 +14,14 @@ operations! {
         "queue log" [Queues, Queues, No], Standard, errors [400];
     /// Returns cumulative statistics since the cluster was created.
     statistics_live(): GET "/v1/figures" query(StatisticsQuery) -> [CallStats],
-        "figures" [Queues, Queues, No], Standard, errors [404];
+        "figures" [Queues, Queues, No], Standard, errors [404],
+        ui [Title("Statistics"), Key("name queue channel"),
+            Fields("name offered answered abandoned sl_permille asa_ms aht_ms")];
     /// Returns statistics for non-empty intervals, sorted by name and time. `by=whole` returns one row per name.
     statistics_intervals(): GET "/v1/figures/intervals" query(IntervalQuery) -> [CallStats],
-        "figures" [Queues, Queues, No], Standard, errors [400];
+        "figures" [Queues, Queues, No], Standard, errors [400],
+        ui [Title("Interval statistics"), Key("name queue channel from_at"),
+            Fields("from_at name offered answered abandoned sl_permille asa_ms aht_ms")];
     /// Exports interval statistics as a file.
     statistics_export(): GET "/v1/figures/file" query(IntervalQuery, ExportQuery) -> ("", "The exported file"),
         "figures" [Queues, Queues, No], Standard, errors [400];
@@ -26,7 +30,8 @@ operations! {
         "replay" [Queues, Queues, No], Standard, errors [400, 404, 503];
     /// Lists scheduled reports, each with the end of its last period and the node that generated it.
     report_list(): GET "/v1/reports" -> [Report],
-        "report list" [All, All, No], Standard;
+        "report list" [All, All, No], Standard,
+        ui [Aliases("statements bills invoices"), Alarm("SW0674"), Fields("name of written_until_at client")];
     /// Exports a period's report as a self-contained HTML file with SVG charts.
     report_html(): GET "/v1/reports/html" query(ReportQuery) -> ("text/html", "The report"),
         "report html" [Queues, Queues, No], Untimed, errors [400, 404];
@@ -37,10 +42,10 @@ operations! {
     ///
     /// The login must see all data unmasked. A result over the size limit is an error, and is never truncated.
     sql_query(): POST "/v1/query" body(SqlQuery) -> QueryResult,
-        "query" [All, No, No], Untimed, errors [400, 422, 503];
+        "query" [All, No, No], Untimed, errors [400, 422, 503], ui [Title("SQL query")];
     /// Lists the tables and columns of the reporting database.
     sql_schema(): GET "/v1/query/schema" query(SqlSchemaQuery) -> [SqlTable],
-        "query schema" [All, No, No], Standard, errors [404];
+        "query schema" [All, No, No], Standard, errors [404], ui [Title("SQL tables")];
     /// Lists saved reports.
     saved_report_list(): GET "/v1/saved-reports" -> [SavedReport],
         "report saved" [Queues, Queues, No], Standard;

@@ -11,10 +11,12 @@ operations! {
         "training call" [House, No, Own], Standard, errors [400, 404, 409, 503];
     /// Lists finished training calls, newest first.
     training_list(): GET "/v1/training/calls" query(TrainingQuery) -> [TrainingCall],
-        "training list" [House, House, Own], Standard, errors [400];
+        "training list" [House, House, Own], Standard, errors [400],
+        ui [Title("Training calls"), Key("call"), Fields("started_at agent scenario duration_ms score_permille")];
     /// Returns training time and mean score by agent.
     training_report(): GET "/v1/training/report" query(TrainingQuery) -> [TrainingTotals],
-        "training report" [House, House, Own], Standard, errors [400];
+        "training report" [House, House, Own], Standard, errors [400],
+        ui [Title("Training report"), Fields("agent calls missed duration_ms score_permille")];
 }
 
 /// Training filters.

@@ -8,7 +8,8 @@ use crate::*;
 operations! {
     /// Searches the transcripts of production calls, newest first.
     transcript_search(): GET "/v1/transcripts" query(TranscriptQuery) -> TranscriptPage,
-        "transcript search" [Queues, Client, No], Standard, errors [400, 503];
+        "transcript search" [Queues, Client, No], Standard, errors [400, 503],
+        ui [Key("recording"), Item("/v1/recordings/{recording}"), Fields("began_at queue agents state keywords")];
     /// Returns the transcript of a recording or call.
     transcript_show(id): GET "/v1/recordings/{id}/transcript" -> Transcript,
         "transcript show" [Queues, Client, No], Standard, errors [404, 503];

@@ -5,7 +5,7 @@ use crate::*;
 operations! {
     /// Lists trunks.
     trunk_list(): GET "/v1/trunks" -> [Trunk],
-        "trunk list" [All, All, No], Standard;
+        "trunk list" [All, All, No], Standard, ui [Fields("name state in_use channels peak")];
     /// Returns a trunk.
     trunk_show(name): GET "/v1/trunks/{name}" -> Trunk,
         "trunk show" [All, All, No], Standard, errors [404];

@@ -6,10 +6,11 @@ use crate::*;
 operations! {
     /// Lists the voicemail boxes that the token can access.
     mailbox_list(): GET "/v1/mailboxes" -> [Mailbox],
-        "mailbox list" [Queues, No, Own], Standard + Portal;
+        "mailbox list" [Queues, No, Own], Standard + Portal, ui [Title("Voicemail"), Fields("name new heard")];
     /// Lists the messages in a voicemail box, oldest first.
     mailbox_show(name): GET "/v1/mailboxes/{name}" -> [VoicemailMessage],
-        "mailbox show" [Queues, No, Own], Standard + Portal, errors [404];
+        "mailbox show" [Queues, No, Own], Standard + Portal, errors [404],
+        ui [Title("Voicemail messages"), Item("/v1/messages/{id}"), Fields("from left_at length_ms heard_at kept")];
     /// Downloads a voicemail as WAV and marks it as heard.
     mailbox_export(id): GET "/v1/messages/{id}/sound" -> ("audio/wav"),
         "mailbox export" [Queues, No, Own], Standard + Portal, errors [404, 503];

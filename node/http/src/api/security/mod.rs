@@ -27,6 +27,7 @@ routes! {
     user_enable => login::users::enable,
     user_remove => login::users::remove,
     session_show => login::account::show,
+    session_permissions => login::account::permitted,
     session_token => login::account::token,
     account_password => login::account::set_password,
     account_totp_key => login::account::new_totp_key,

@@ -14,6 +14,7 @@ use strowger_service::crm::fields;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::{Bypass, Reader};
 use strowger_service::security::login::{self, credentials};
+use strowger_service::security::permissions::{self, Permissions};
 use strowger_service::security::principal::{Principal, set_audit_target};
 use strowger_service::tenant;
 
@@ -37,6 +38,12 @@ pub async fn show(Bypass(context): Bypass) -> Result<Json<api::LoginSession>, Ap
         country: locale.country,
         timezone: locale.timezone,
     }))
+}
+
+pub async fn permitted() -> Result<Json<Vec<String>>, ApiError> {
+    let bearer = Principal::current()?;
+    let permitted = permissions::all().filter(|one| one.permits(bearer.role, &bearer.scope));
+    Ok(Json(permitted.map(api::ops::Operation::id).collect()))
 }
 
 pub async fn token(request: Request) -> Result<Json<api::SessionToken>, ApiError> {
