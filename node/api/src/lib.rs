@@ -33,6 +33,7 @@ mod ladder;
 mod lead_lists;
 mod limits;
 mod live;
+mod live_changes;
 mod mailboxes;
 pub mod named;
 mod network;
@@ -129,6 +130,7 @@ pub use self::lead_lists::{
 };
 pub use self::limits::{Ban, Limit, LimitReport, LimitedCall, ManualBan, NewBan};
 pub use self::live::{Agent, AgentParty, Call, Leg, Queue, Registration};
+pub use self::live_changes::{LiveChanges, LiveList, RemovedRow};
 pub use self::mailboxes::{ForwardVoicemail, Mailbox, VoicemailMessage};
 pub use self::network::{CertificateUpload, IceServer, InstalledCertificate};
 pub use self::nodes::{Cluster, ContinuousBackup, Invitation, Node, NodeUsage, ServiceAddress};

@@ -20,6 +20,15 @@ pub const CALLS_JUDGED_MIN: u64 = 10;
 /// consoles share one look.
 pub const BOARD_REST: Duration = Duration::from_millis(100);
 
+/// Live lists are refreshed at most this often. It is the console's shortest polling interval.
+pub const LIVE_FRAME: Duration = Duration::from_millis(200);
+
+/// Unchanged rows of a live list are rendered again within this time, the interval of audio quality scores.
+pub const LIVE_SWEEP: Duration = Duration::from_secs(5);
+
+/// A live list of up to this many rows is swept whole at every refresh.
+pub const LIVE_ROWS_WHOLE: usize = 50;
+
 /// Boards kept for others who ask for the same; the one asked for longest ago leaves.
 pub const ANSWERS_SHARED: usize = 64;
 

@@ -13,32 +13,25 @@ use crate::limits;
 
 /// Answers by what was asked. Those that were asked for last stay.
 pub struct ResponseCache<K, V> {
-    slots: Mutex<Vec<(K, Arc<Slot<V>>)>>,
+    slots: Slots<K, Option<Made<V>>>,
     /// The least time between two answers to the same question.
     rest: Duration,
 }
 
-/// An answer, held while it is being made.
-type Slot<V> = tokio::sync::Mutex<Option<Made<V>>>;
+/// The most recently used values, each locked while it is being computed.
+pub(crate) struct Slots<K, V>(Mutex<Vec<(K, Slot<V>)>>);
 
-struct Made<V> {
-    value: V,
-    begun: Instant,
-    /// The index of the state before it was made.
-    index: u64,
+type Slot<V> = Arc<tokio::sync::Mutex<V>>;
+
+impl<K, V> Default for Slots<K, V> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
 }
 
-impl<K: PartialEq, V: Clone> ResponseCache<K, V> {
-    /// No answers yet. Two to the same question are begun at least `rest` apart.
-    pub fn new(rest: Duration) -> Self {
-        Self {
-            slots: Mutex::default(),
-            rest,
-        }
-    }
-
-    fn slot(&self, key: K) -> Arc<Slot<V>> {
-        let mut slots = self.slots.lock();
+impl<K: PartialEq, V: Default> Slots<K, V> {
+    pub fn get(&self, key: K) -> Slot<V> {
+        let mut slots = self.0.lock();
         let known = slots.iter().position(|(known, _)| *known == key);
         let last = match known {
             Some(place) => slots.remove(place),
@@ -51,6 +44,23 @@ impl<K: PartialEq, V: Clone> ResponseCache<K, V> {
         slots.push(last);
         slot
     }
+}
+
+struct Made<V> {
+    value: V,
+    begun: Instant,
+    /// The index of the state before it was made.
+    index: u64,
+}
+
+impl<K: PartialEq, V: Clone> ResponseCache<K, V> {
+    /// No answers yet. Two to the same question are begun at least `rest` apart.
+    pub fn new(rest: Duration) -> Self {
+        Self {
+            slots: Slots::default(),
+            rest,
+        }
+    }
 
     /// The answer to a question. `index` is that of the state now, and `make` makes the answer if there is
     /// none that fits.
@@ -61,7 +71,7 @@ impl<K: PartialEq, V: Clone> ResponseCache<K, V> {
         make: impl Future<Output = Result<V, E>>,
     ) -> Result<V, E> {
         let asked = Instant::now();
-        let slot = self.slot(key);
+        let slot = self.slots.get(key);
         let mut made = slot.lock().await;
         if let Some(known) = &*made {
             let age = known.begun.elapsed();
@@ -122,6 +132,6 @@ mod tests {
             let made = sharing.get(key, || 0, async { Ok::<_, Infallible>(key) });
             assert_eq!(made.await, Ok(key));
         }
-        assert_eq!(sharing.slots.lock().len(), limits::ANSWERS_SHARED);
+        assert_eq!(sharing.slots.0.lock().len(), limits::ANSWERS_SHARED);
     }
 }

@@ -29,6 +29,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "state/engine/compare",
             "state/engine/deadline",
             "state/engine/isolation",
+            "state/engine/journal",
             "state/engine/mod",
             "state/engine/rows",
             "state/engine/shared",

@@ -57,6 +57,9 @@ operations! {
     /// Returns the supervisor dashboard.
     board(): GET "/v1/board" query(BoardQuery) -> Board,
         "board" [Queues, Queues, No], Standard, ui [Hidden];
+    /// Returns what has changed in the dashboard, the agents or the live calls.
+    live(): GET "/v1/live" query(LiveQuery) -> LiveChanges,
+        "console updates" [Queues, Queues, No], Standard, errors [400];
     /// Lists callers who abandoned a queue and have not been reached since, newest first.
     callback_unreached(): GET "/v1/unreached" -> [AbandonedCaller],
         "callback unreached" [Queues, Queues, No], Standard,
@@ -84,6 +87,18 @@ pub struct AgentQuery {
 #[derive(Debug, Deserialize, IntoParams)]
 pub struct BoardQuery {
     /// The queue whose callers are listed. Defaults to the queue most at risk.
+    pub queue: Option<String>,
+}
+
+/// Parameters of an incremental update.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct LiveQuery {
+    /// The list to follow.
+    #[param(inline)]
+    pub list: LiveList,
+    /// The previous response's cursor. Without a current one from this node, the whole list is returned.
+    pub since: Option<String>,
+    /// For `board`: the queue whose callers are listed. Defaults to the queue most at risk.
     pub queue: Option<String>,
 }
 

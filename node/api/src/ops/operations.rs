@@ -90,4 +90,6 @@ pub struct BackupQuery {
 pub struct EventQuery {
     /// `now`, `0` or a cursor.
     pub from: Option<String>,
+    /// Under load, send batches without repeated routine events.
+    pub coalesce: Option<bool>,
 }

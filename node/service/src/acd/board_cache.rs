@@ -8,6 +8,7 @@ use smart_default::SmartDefault;
 use strowger_api as api;
 use strowger_core::security::access::Role;
 
+use super::live::LiveCache;
 use super::planning::NextHour;
 use crate::limits;
 use crate::response_cache::ResponseCache;
@@ -29,6 +30,7 @@ pub struct BoardCache {
     pub agents: ResponseCache<BoardCacheKey, Bytes>,
     /// The forecast need of each queue.
     pub next_hour: NextHour,
+    pub(crate) live: LiveCache,
 }
 
 /// The things on which the answer to a reader depends.

@@ -1,4 +1,5 @@
 //! ACD: agents, queues, callbacks and workforce planning.
 
 pub mod board_cache;
+pub(crate) mod live;
 pub mod planning;

@@ -127,8 +127,16 @@ impl UnstartedNodes {
 impl NodeContext {
     /// Alarms in force that a token sees, worst first, one for each cause.
     pub fn alarms(&self, scope: &AccessScope) -> Vec<api::Alarm> {
+        self.alarms_from(self.all_findings(self.now()), scope)
+    }
+
+    /// The same from findings that several scopes share.
+    pub(crate) fn alarms_from(
+        &self,
+        mut found: Vec<Finding>,
+        scope: &AccessScope,
+    ) -> Vec<api::Alarm> {
         let now = self.now();
-        let mut found = self.all_findings(now);
         {
             let state = self.state.read();
             for one in &mut found {
@@ -154,7 +162,7 @@ impl NodeContext {
         })
     }
 
-    fn all_findings(&self, now: TimeMs) -> Vec<Finding> {
+    pub(crate) fn all_findings(&self, now: TimeMs) -> Vec<Finding> {
         let mut found = self.findings(now);
         found.extend(self.peer_conditions());
         // This node's own conditions are known here before the log has them.

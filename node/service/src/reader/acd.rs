@@ -9,12 +9,14 @@ use strowger_api as api;
 use strowger_core::acd::agent::AgentRow;
 use strowger_core::ids::{BlobId, QueueName};
 use strowger_core::site::Site;
+use strowger_core::state::State;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_statistics::StatsGrouping;
 use strowger_statistics::channels::board_sources;
 
 use super::Reader;
 use crate::acd::board_cache::BoardCacheKey;
+use crate::acd::live::Frame;
 use crate::acd::planning::{NextHour, Planner};
 use crate::commit::internal_error;
 use crate::crm::customer_names::{self, CustomerNames, name_alarms};
@@ -79,22 +81,29 @@ impl Reader {
     /// The agents that the bearer sees.
     fn agents(&self) -> Vec<api::Agent> {
         let state = self.state();
-        let mut list = view::acd::agents(&state);
-        list.retain(|agent| self.scope.sees(&state, ScopedResource::Agent(&agent.id)));
-        for agent in &mut list {
-            let call = agent.call.as_deref();
-            if call.is_some_and(|call| !self.scope.sees(&state, ScopedResource::Call(call))) {
+        state
+            .agents
+            .values()
+            .filter_map(|row| self.visible_agent(&state, row))
+            .collect()
+    }
+
+    pub(super) fn visible_agent(&self, state: &State, row: &AgentRow) -> Option<api::Agent> {
+        if !self
+            .scope
+            .sees(state, ScopedResource::Agent(row.id.as_str()))
+        {
+            return None;
+        }
+        let mut agent = view::acd::agent(state, row);
+        if let Some(call) = state.current_call_of(row) {
+            if self.scope.is_unrestricted() || self.scope.has_call(state, call) {
+                agent.with = self.scope.withheld_in_call(call).redact(agent.with.take());
+            } else {
                 (agent.call, agent.with) = (None, None);
             }
-            if let Some(row) = agent
-                .call
-                .as_ref()
-                .and_then(|call| state.calls.get(&call.parse().ok()?))
-            {
-                agent.with = self.scope.withheld_in_call(row).redact(agent.with.take());
-            }
         }
-        list
+        Some(agent)
     }
 
     /// The queues that the bearer sees.
@@ -139,31 +148,53 @@ impl Reader {
         let scope = &self.scope;
         let index = || self.state().meta.index;
         let looking = async {
-            self.context
-                .recent
-                .load_missing(&self.context.state, &self.context.cluster, self.now())
-                .await;
-            let channels = channels(&self.context, scope).await?;
-            Ok::<_, ApiError>(Arc::new(api::Board {
-                channels,
-                ..look(&self.context, scope)
-            }))
+            let frame = Frame::take(&self.context).await;
+            self.scoped_board(&frame).await.map(Arc::new)
         };
         let looked = self.context.boards.looks.get(scope.clone(), index, looking);
-        let mut board = (*looked.await?).clone();
+        let board = (*looked.await?).clone();
+        let shown = board
+            .queues
+            .iter()
+            .find(|one| Some(one.name.as_str()) == queue);
+        let shown = shown.or(board.queues.first()).map(|one| one.name.clone());
+        let board = self.complete_board(board, shown).await?;
+        let board = serde_json::to_vec(&board).map_err(|error| internal_error(&error))?;
+        Ok(board.into())
+    }
+
+    fn board_viewer(&self) -> BoardViewer<'_> {
+        BoardViewer {
+            scope: &self.scope,
+            recent: &self.context.recent,
+            now: self.now(),
+        }
+    }
+
+    /// The part of the board that depends only on the scope.
+    pub(super) async fn scoped_board(&self, frame: &Frame) -> Result<api::Board, ApiError> {
+        let channels = channels(&self.context, &self.scope).await?;
+        let alarms = self
+            .context
+            .alarms_from(frame.findings.clone(), &self.scope);
+        let by = self.board_viewer();
+        let mut board = board::board(&self.state(), &by, &frame.census, alarms);
+        board.channels = channels;
         self.context
             .boards
             .next_hour
-            .fill(&mut board.queues, self.now());
-        {
-            let by = BoardViewer {
-                scope,
-                recent: &self.context.recent,
-                sounds: &Default::default(),
-                now: self.now(),
-            };
-            board::show_queue(&self.state(), &by, &mut board, queue);
-        }
+            .fill(&mut board.queues, by.now);
+        Ok(board)
+    }
+
+    /// Adds the callers of a queue in scope, and the names that the principal may see.
+    pub(super) async fn complete_board(
+        &self,
+        mut board: api::Board,
+        queue: Option<String>,
+    ) -> Result<api::Board, ApiError> {
+        let by = self.board_viewer();
+        board::show_queue(&self.state(), &by, &mut board, queue);
         let callers = board.callers.iter().map(|one| &one.customer);
         let stuck = board.stuck.iter().map(|one| &one.customer);
         let ids = callers.chain(stuck).flatten().cloned().collect();
@@ -182,19 +213,13 @@ impl Reader {
                 .take_if(|_| agent.why == "help" && self.hides_customers());
         }
         name_alarms(&self.context, &mut board.alarms).await?;
-        let board = serde_json::to_vec(&board).map_err(|error| internal_error(&error))?;
-        Ok(board.into())
+        Ok(board)
     }
 
     /// The abandoned callers who have not been reached.
     pub async fn abandoned_callers(&self) -> JsonResult<Vec<api::AbandonedCaller>> {
         let mut list = {
-            let by = BoardViewer {
-                scope: &self.scope,
-                recent: &self.context.recent,
-                sounds: &Default::default(),
-                now: self.now(),
-            };
+            let by = self.board_viewer();
             board::abandoned_callers(&self.state(), &by)
         };
         let ids = list.iter().filter_map(|one| one.customer.clone());
@@ -234,19 +259,6 @@ impl Reader {
         }
         Ok(id)
     }
-}
-
-/// The part that the boards of all who see the same have in common.
-fn look(context: &NodeContext, scope: &AccessScope) -> api::Board {
-    let (now, alarms) = (context.now(), context.alarms(scope));
-    let sounds = context.gauges.live_quality();
-    let by = BoardViewer {
-        scope,
-        recent: &context.recent,
-        sounds: &sounds,
-        now,
-    };
-    board::board(&context.state.read(), &by, alarms)
 }
 
 async fn channels(

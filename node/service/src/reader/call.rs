@@ -335,7 +335,7 @@ impl Reader {
 }
 
 /// Leaves out of a call what an agent is not to see: supervisors and withheld numbers.
-fn hide(state: &State, scope: &AccessScope, call: &mut api::Call) {
+pub(super) fn hide(state: &State, scope: &AccessScope, call: &mut api::Call) {
     if !matches!(scope, AccessScope::Agent(..)) {
         return;
     }

@@ -12,6 +12,7 @@ mod crm;
 mod customer_search;
 mod desktop;
 mod extract;
+mod live;
 mod outbound;
 mod portal;
 mod quality;

@@ -282,10 +282,8 @@ impl State {
             .filter_map(|call| call.visit.as_ref());
         let steps = steps.map(|visit| visit.step).max();
         let pool = self.dispatch.pool_of(queue, steps.unwrap_or(0));
-        let ready = pool.and_then(|id| self.dispatch.pool(id));
-        let ready = ready.into_iter().flat_map(|pool| &pool.ready);
-        let free = ready.filter(|(_, agent)| self.is_ready_now(&(queue.0.clone(), agent.clone())));
-        free.count()
+        pool.and_then(|id| self.dispatch.pool(id))
+            .map_or(0, |pool| pool.ready.len())
     }
 }
 

@@ -6,6 +6,7 @@ pub(crate) mod deadline;
 pub mod dry_run;
 pub(crate) mod entry;
 pub(crate) mod isolation;
+pub mod journal;
 pub mod machine;
 pub(crate) mod rows;
 pub(crate) mod shared;

@@ -14,6 +14,7 @@ use serde::de::DeserializeOwned;
 
 use crate::ports::{RowsRead, Table};
 use crate::scan::scan_all;
+use crate::state::engine::journal::Journal;
 use crate::state::engine::store::Writer;
 use crate::state::{State, decode_row};
 use crate::time::TimeShift;
@@ -65,9 +66,15 @@ pub struct RowTable<R: StateRow> {
     changed: BTreeSet<R::Key>,
     /// Rows that have changed since the rules looked at them last.
     fresh: BTreeSet<R::Key>,
+    journal: Journal<R::Key>,
 }
 
 impl<R: StateRow> RowTable<R> {
+    /// The rows written last. Only agents and calls are journalled.
+    pub fn journal(&self) -> &Journal<R::Key> {
+        &self.journal
+    }
+
     /// The row with this key, to be changed. It is written even if nothing changes.
     pub(crate) fn get_mut(&mut self, key: &R::Key) -> Option<&mut R> {
         let row = self.rows.get_mut(key)?;
@@ -99,6 +106,7 @@ impl<R: StateRow> RowTable<R> {
             rows,
             changed,
             fresh,
+            ..
         } = self;
         let meant = rows.iter_mut().filter(move |(_, row)| is_meant(row));
         meant.map(move |(key, row)| {
@@ -182,6 +190,9 @@ impl<R: StateRow> StoredTable for RowTable<R> {
                 Some(row) => writer.put(R::TABLE, &row.stored_key(), row),
                 None => writer.delete(R::TABLE, &key.bytes()),
             }
+            if matches!(R::TABLE, Table::Agent | Table::Call) {
+                self.journal.push(key);
+            }
         }
     }
 }
@@ -209,6 +220,7 @@ impl<R: StateRow> Default for RowTable<R> {
             rows: BTreeMap::new(),
             changed: BTreeSet::new(),
             fresh: BTreeSet::new(),
+            journal: Journal::default(),
         }
     }
 }

@@ -7,7 +7,7 @@ use axum::extract::Query;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use strowger_api as api;
-use strowger_api::ops::BoardQuery;
+use strowger_api::ops::{BoardQuery, LiveQuery};
 use strowger_core::acd::abandoned::AbandonedCallerRow;
 use strowger_service::error::ApiError;
 use strowger_service::named::JsonResult;
@@ -15,6 +15,10 @@ use strowger_service::reader::Reader;
 
 pub async fn show(reader: Reader, Query(wanted): Query<BoardQuery>) -> Result<Response, ApiError> {
     reader.board(wanted.queue).await.map(cached_json)
+}
+
+pub async fn live(reader: Reader, Query(query): Query<LiveQuery>) -> Result<Response, ApiError> {
+    reader.live_changes(&query).await.map(cached_json)
 }
 
 /// An answer in JSON that was made for several readers.

@@ -25,6 +25,7 @@ routes! {
     shift_adherence => planning::shift_adherence,
     overview => board::overview,
     board => board::show,
+    live => board::live,
     callback_unreached => board::abandoned_callers,
     outage_list => outages::list,
     outage_start => outages::start,

@@ -113,6 +113,9 @@ fn event_stream() -> Value {
         "parameters": [{
             "name": "from", "in": "query", "schema": {"type": "string", "default": "now"},
             "description": "`now`, `0` for the oldest retained event, or the cursor of the last event received.",
+        }, {
+            "name": "coalesce", "in": "query", "schema": {"type": "boolean", "default": false},
+            "description": "Under load, send batches without repeated routine events.",
         }],
         "responses": {"101": {"description": "Each text message is one event.", "content": content("Event")}},
     }})

@@ -13,6 +13,7 @@ use std::time::Duration;
 use axum::extract::Query;
 use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade};
 use axum::response::Response;
+use futures_util::SinkExt;
 use strowger_api as api;
 use strowger_api::ops::EventQuery;
 use strowger_core::operations::event::{EventRow, event_key};
@@ -49,6 +50,19 @@ const CLOSE_REVOKED: u16 = 4001;
 /// How long a reader waits whose cursor is ahead of this node. Then it is sent elsewhere: it
 /// has read from a node that had applied more.
 const CATCH_UP: Duration = Duration::from_secs(3);
+
+/// The events of every queued call. A coalescing stream sends one of each type per batch.
+const ROUTINE: [&str; 5] = [
+    "agent.state",
+    "call.arrived",
+    "call.queued",
+    "call.offered",
+    "call.bridged",
+];
+/// A coalescing stream reads this often under sustained load.
+const COALESCE_INTERVAL: Duration = Duration::from_millis(100);
+/// It saves up unused reads for this long, so that the events of an isolated call are not delayed.
+const COALESCE_BURST: Duration = Duration::from_secs(2);
 
 /// From where events are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,13 +106,14 @@ pub async fn connect(
             "close unused connections, or try another node",
         )
     })?;
+    let coalesces = from.coalesce == Some(true);
     let upgrade = upgrade
         // A page offers this one beside its token, and breaks off if it is not taken.
         .protocols(["strowger"])
         .max_message_size(4_096)
         .max_write_buffer_size(256 << 10);
     Ok(upgrade.on_upgrade(move |socket| async move {
-        serve(&place.context, socket, start, bearer).await;
+        serve(&place.context, socket, start, bearer, coalesces).await;
     }))
 }
 
@@ -156,9 +171,15 @@ enum End {
     Resync,
 }
 
-async fn serve(context: &NodeContext, mut socket: WebSocket, start: Start, bearer: Principal) {
+async fn serve(
+    context: &NodeContext,
+    mut socket: WebSocket,
+    start: Start,
+    bearer: Principal,
+    coalesces: bool,
+) {
     let end = match context
-        .while_available(stream(context, &mut socket, start, bearer))
+        .while_available(stream(context, &mut socket, start, bearer, coalesces))
         .await
     {
         Ok(end) => end,
@@ -193,7 +214,11 @@ async fn serve(context: &NodeContext, mut socket: WebSocket, start: Start, beare
 }
 
 async fn put(socket: &mut WebSocket, message: Message) -> Result<(), End> {
-    match timeout(limits::EVENT_WRITE_TIMEOUT, socket.send(message)).await {
+    write(socket.send(message)).await
+}
+
+async fn write(writing: impl Future<Output = Result<(), axum::Error>>) -> Result<(), End> {
+    match timeout(limits::EVENT_WRITE_TIMEOUT, writing).await {
         Ok(Ok(())) => Ok(()),
         Ok(Err(_)) => Err(End::Left),
         Err(_) => Err(End::Close(CLOSE_SLOW, "slow consumer")),
@@ -205,6 +230,7 @@ async fn stream(
     socket: &mut WebSocket,
     start: Start,
     bearer: Principal,
+    coalesces: bool,
 ) -> End {
     let no_customers = bearer.hides_customers();
     let (author, mut mask) = (bearer.author, bearer.mask);
@@ -219,7 +245,12 @@ async fn stream(
     let mut last_pong: Option<Instant> = None;
     let mut ping =
         tokio::time::interval_at(Instant::now() + limits::EVENT_PING, limits::EVENT_PING);
+    let mut paced_to = Instant::now();
     loop {
+        if coalesces {
+            paced_to = paced_to.max(Instant::now()) + COALESCE_INTERVAL;
+            tokio::time::sleep(paced_to.duration_since(Instant::now() + COALESCE_BURST)).await;
+        }
         // Mark first, then read: nothing that is applied meanwhile is missed.
         applied.mark_unchanged();
         let left = loop {
@@ -230,7 +261,7 @@ async fn stream(
             let Some(left) = context.remaining_validity(author) else {
                 return End::Close(CLOSE_REVOKED, "token expired or revoked");
             };
-            match batch(context, socket, &mut after, (&mut watch, &mask)).await {
+            match batch(context, socket, &mut after, (&mut watch, &mask), coalesces).await {
                 Ok(true) => {}
                 Ok(false) => break left,
                 Err(end) => return end,
@@ -331,15 +362,18 @@ async fn batch(
     socket: &mut WebSocket,
     after: &mut Vec<u8>,
     (watch, mask): (&mut EventScopeFilter, &Mask),
+    coalesces: bool,
 ) -> Result<bool, End> {
     let rows = context.cluster.rows();
     let from = (!after.is_empty()).then_some(after.as_slice());
     let page = rows.scan(Table::Event, &[], from, limits::EVENTS_PER_READ);
     let full = page.len() == limits::EVENTS_PER_READ;
+    let mut sent: Vec<&str> = Vec::new();
     for (key, value) in page {
         let event = decode_row::<EventRow>(&value);
         let event = event
             .filter(|row| watch.is_unrestricted() || sees(context, &*rows, watch, &key, row))
+            .filter(|row| !(coalesces && is_repeat(&mut sent, &row.kind)))
             .map(|row| match watch.scope().employer() {
                 Some(_) => watch.without_foreign_author(&context.state.read(), row),
                 None => row,
@@ -349,15 +383,40 @@ async fn batch(
         *after = key;
         let text = event.and_then(|event| serde_json::to_string(&event).ok());
         if let Some(text) = text {
-            put(socket, Message::text(mask.redact_json(text))).await?;
+            write(socket.feed(Message::text(mask.redact_json(text)))).await?;
         }
     }
+    write(socket.flush()).await?;
     Ok(full)
+}
+
+/// True for a routine event whose type was already sent; otherwise records the type.
+fn is_repeat(sent: &mut Vec<&'static str>, kind: &str) -> bool {
+    let routine = ROUTINE.into_iter().find(|routine| *routine == kind);
+    let is_repeat = routine.is_some_and(|routine| sent.contains(&routine));
+    sent.extend(routine.filter(|_| !is_repeat));
+    is_repeat
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_routine_events_are_coalesced() {
+        let mut sent = Vec::new();
+        let kinds = [
+            "agent.state",
+            "call.ended",
+            "call.queued",
+            "agent.state",
+            "call.ended",
+        ];
+        assert_eq!(
+            kinds.map(|kind| is_repeat(&mut sent, kind)),
+            [false, false, false, true, false]
+        );
+    }
 
     #[test]
     fn cursors_are_read_or_refused() {

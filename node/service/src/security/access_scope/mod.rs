@@ -303,7 +303,12 @@ impl AccessScope {
                 .targets
                 .values()
                 .any(|row| row.name == about && self.sees_target_check(state, row)),
-            code::VIP_WAITS => self.sees(state, ScopedResource::Call(about)),
+            // A shared finding may outlive its call, whose scope is then unknown.
+            code::VIP_WAITS => about
+                .parse()
+                .ok()
+                .and_then(|id| state.calls.get(&id))
+                .is_some_and(|call| self.has_call(state, call)),
             code::OUTAGE_MODE => state
                 .outages
                 .get(about)

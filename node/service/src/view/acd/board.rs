@@ -13,7 +13,7 @@ use strowger_core::acd::agent::{AgentActivity, AgentRow, AgentState};
 use strowger_core::acd::rules::queue_order::LiveWaitReason;
 use strowger_core::call::quality::LiveQuality;
 use strowger_core::call::{CallRow, LegRow};
-use strowger_core::ids::{CustomerId, LegId};
+use strowger_core::ids::{CustomerId, LegId, QueueName};
 use strowger_core::limits as core_limits;
 use strowger_core::state::State;
 use strowger_core::statistics::tally::{Formula, Subject};
@@ -22,6 +22,7 @@ use strowger_dialplan::party::party;
 use strowger_planning::erlang::Load;
 use strowger_statistics::rolling::{self, ActiveTalkStarts, RollingStats, Span, TenantQueue};
 
+use super::census::{Census, CountedAgent, committed_state};
 use super::{agent_activity, agent_name};
 use crate::limits;
 use crate::security::access_scope::{AccessScope, ScopedResource};
@@ -33,8 +34,6 @@ pub struct BoardViewer<'a> {
     pub scope: &'a AccessScope,
     /// The counts of the past.
     pub recent: &'a RollingStats,
-    /// How the legs of live calls sound.
-    pub sounds: &'a HashMap<LegId, LiveQuality>,
     /// Time of the response.
     pub now: TimeMs,
 }
@@ -57,16 +56,21 @@ struct Agents {
     staff: BTreeMap<TenantQueue, Staff>,
     /// The talks with callers of queues that go on.
     talks: ActiveTalkStarts,
-    /// Those who need a look, each with its rank: the lowest comes first.
-    notices: Vec<(u8, api::BoardAgent)>,
+    /// Those who need attention, worst first.
+    notices: Vec<api::BoardAgent>,
 }
 
 /// The board without the callers of a queue, which [`show_queue`] adds.
-pub fn board(state: &State, by: &BoardViewer<'_>, alarms: Vec<api::Alarm>) -> api::Board {
+pub fn board(
+    state: &State,
+    by: &BoardViewer<'_>,
+    census: &Census,
+    alarms: Vec<api::Alarm>,
+) -> api::Board {
     let seen = rolling::queues(state);
     let seen = seen.filter(|(_, name)| by.scope.sees(state, ScopedResource::Queue(name.as_str())));
     let seen: Vec<TenantQueue> = seen.collect();
-    let mut agents = agents(state, by);
+    let agents = agents(state, by, census, &seen);
     let queues = seen.iter().map(|key| {
         let queue = queue(state, by, key, &agents);
         let waits_ms = oldest(state, key).map_or(0, |entered| by.now.since(entered));
@@ -75,14 +79,13 @@ pub fn board(state: &State, by: &BoardViewer<'_>, alarms: Vec<api::Alarm>) -> ap
     let mut queues: Vec<(Danger, api::BoardQueue)> = queues.collect();
     queues.sort_by(|(one, _), (other, _)| one.cmp(other));
     let queues: Vec<api::BoardQueue> = queues.into_iter().map(|(_, queue)| queue).collect();
-    agents.notices.sort_by(|(one, a), (other, b)| {
-        let order = one.cmp(other);
-        order.then_with(|| a.since_at.cmp(&b.since_at))
-    });
-    let notices = std::mem::take(&mut agents.notices).into_iter();
-    let notices = notices.take(limits::BOARD_ROWS);
-    let calls: Vec<&CallRow> = calls(state, by.scope).collect();
-    let stuck = calls.iter().filter_map(|call| stuck(state, by, call));
+    let is_visible = |call: &&CallRow| {
+        !call.is_training() && (by.scope.is_unrestricted() || by.scope.has_call(state, call))
+    };
+    let suspects = census.stuck.iter().filter_map(|id| state.calls.get(id));
+    let stuck = suspects
+        .filter(is_visible)
+        .filter_map(|call| stuck(state, by.now, &census.sounds, call));
     let unreached = state.unreached.values();
     let unreached = unreached.filter(|row| is_seen(by, row));
     let zone = state.first_site();
@@ -91,14 +94,14 @@ pub fn board(state: &State, by: &BoardViewer<'_>, alarms: Vec<api::Alarm>) -> ap
         timezone: zone
             .map(|row| row.site.timezone.clone())
             .unwrap_or_default(),
-        calls: count(calls.len()),
+        calls: count(state.calls.values().filter(is_visible).count()),
         total: total(state, by, &seen, &queues, &agents),
         agents: agents.seen,
         queue: None,
         channels: Vec::new(),
         callers: Vec::new(),
         trend: api::BoardTrend::default(),
-        notices: notices.map(|(_, one)| one).collect(),
+        notices: agents.notices,
         stuck: stuck.take(limits::BOARD_ROWS).collect(),
         unreached: count(unreached.count()),
         alarms,
@@ -107,17 +110,14 @@ pub fn board(state: &State, by: &BoardViewer<'_>, alarms: Vec<api::Alarm>) -> ap
     }
 }
 
-/// Shows the callers of the queue `wanted` on a board, or else of the one in most danger.
+/// Adds the callers and the trend of a queue, which must be in scope.
 pub fn show_queue(
     state: &State,
     by: &BoardViewer<'_>,
     board: &mut api::Board,
-    wanted: Option<&str>,
+    shown: Option<String>,
 ) {
-    let names = || board.queues.iter().map(|one| one.name.as_str());
-    let shown = wanted.filter(|wanted| names().any(|name| name == *wanted));
-    let shown = shown.or_else(|| names().next()).map(str::to_owned);
-    let key = rolling::queues(state).find(|(_, name)| Some(name.as_str()) == shown.as_deref());
+    let key = crate::tenant(state).zip(shown.as_deref().map(QueueName::from));
     let next = key
         .as_ref()
         .map_or_else(Vec::new, |key| state.callers_in_order(key));
@@ -131,52 +131,16 @@ pub fn show_queue(
     board.at = by.now.rfc3339();
 }
 
-fn calls<'s>(state: &'s State, scope: &'s AccessScope) -> impl Iterator<Item = &'s CallRow> {
-    let calls = state.calls.values().filter(|call| !call.is_training());
-    calls.filter(move |call| {
-        scope.is_unrestricted() || scope.sees(state, ScopedResource::Call(&call.id.to_string()))
-    })
-}
-
-fn agents(state: &State, by: &BoardViewer<'_>) -> Agents {
-    let states = AgentState::ALL.iter();
-    let none: BTreeMap<String, u64> = states.map(|one| (one.as_str().to_owned(), 0)).collect();
-    let mut found = Agents {
-        seen: none.clone(),
-        serving: none,
-        ..Agents::default()
-    };
-    for agent in state.agents.values() {
-        let site = state.site(&agent.tenant);
-        let spec = site.and_then(|site| site.agents.get(&agent.id));
-        let mut queues = agent.queues(spec);
-        let serves = by.scope.is_unrestricted()
-            || queues.any(|queue| by.scope.sees(state, ScopedResource::Queue(queue.as_str())));
-        if !serves {
-            continue;
-        }
-        let shown = agent_activity::display_state(state, agent);
-        let word = shown.as_str();
-        *found.serving.entry(word.to_owned()).or_default() += 1;
-        let is_seen = by
-            .scope
-            .sees(state, ScopedResource::Agent(agent.id.as_str()));
-        if is_seen {
-            *found.seen.entry(word.to_owned()).or_default() += 1;
-        }
-        if shown == AgentState::SignedOut {
-            continue;
-        }
-        if let Some((queue, since)) = talk(state, agent) {
-            found.talks.entry(queue).or_default().push(since);
-        }
-        let notice = notice(state, by.now, agent, shown);
-        found.notices.extend(notice.filter(|_| is_seen));
-        for queue in agent.queues(spec) {
-            let key = (agent.tenant.clone(), queue.clone());
-            let staff = found.staff.entry(key).or_default();
+fn agents(state: &State, by: &BoardViewer<'_>, census: &Census, queues: &[TenantQueue]) -> Agents {
+    let mut found = Agents::default();
+    let mut serves = vec![by.scope.is_unrestricted(); census.agents.len()];
+    for key in queues {
+        let mut staff = Staff::default();
+        for &index in census.members.get(key).into_iter().flatten() {
+            let agent = &census.agents[index];
+            serves[index] = true;
             staff.signed_in += u64::from(agent.signed_in);
-            match shown {
+            match agent.shown {
                 AgentState::Paused => staff.paused += 1,
                 AgentState::Offered
                 | AgentState::Talking
@@ -185,12 +149,50 @@ fn agents(state: &State, by: &BoardViewer<'_>) -> Agents {
                 AgentState::Ready | AgentState::NoPhone | AgentState::SignedOut => {}
             }
         }
+        found.staff.insert(key.clone(), staff);
+        found.talks.extend(
+            census
+                .talks
+                .get(key)
+                .map(|starts| (key.clone(), starts.clone())),
+        );
     }
+    let serving = census.agents.iter().zip(serves);
+    let mut agents: Vec<&CountedAgent> = serving
+        .filter_map(|(agent, serves)| serves.then_some(agent))
+        .collect();
+    let is_visible = |agent: &&CountedAgent| {
+        by.scope
+            .sees(state, ScopedResource::Agent(agent.key.1.as_str()))
+    };
+    found.serving = count_by_state(&agents);
+    if by.scope.is_client_scope() {
+        agents.retain(is_visible);
+    }
+    found.seen = count_by_state(&agents);
+    agents.retain(|agent| agent.attention.is_some());
+    agents.sort_by_key(|agent| agent.attention);
+    let rows = agents
+        .into_iter()
+        .filter(is_visible)
+        .filter_map(|agent| state.agents.get(&agent.key));
+    found.notices = rows
+        .filter_map(|row| notice(state, by.now, row))
+        .take(limits::BOARD_ROWS)
+        .collect();
     found
 }
 
+fn count_by_state(agents: &[&CountedAgent]) -> BTreeMap<String, u64> {
+    let counts = AgentState::ALL.map(|state| {
+        let agents = agents.iter().filter(|agent| agent.shown == state);
+        (state.as_str().to_owned(), count(agents.count()))
+    });
+    BTreeMap::from(counts)
+}
+
 /// The queue with whose caller an agent talks, and since when.
-fn talk(state: &State, agent: &AgentRow) -> Option<(TenantQueue, TimeMs)> {
+pub(super) fn talk(state: &State, agent: &AgentRow) -> Option<(TenantQueue, TimeMs)> {
     let AgentActivity::Talking(call) = &agent.activity else {
         return None;
     };
@@ -200,31 +202,39 @@ fn talk(state: &State, agent: &AgentRow) -> Option<(TenantQueue, TimeMs)> {
     Some(((call.tenant.clone(), queue), call.answered_at?))
 }
 
-/// The reason why supervisors should look at an agent at work, with its rank.
-fn notice(
+fn queue_call<'s>(state: &'s State, agent: &AgentRow) -> Option<&'s CallRow> {
+    match &agent.activity {
+        AgentActivity::Offered(call) | AgentActivity::Talking(call) => state.calls.get(call),
+        AgentActivity::Idle | AgentActivity::WrapUp(_) => None,
+    }
+}
+
+/// Why an agent needs attention: the rank (lowest first), the issue and its time limit.
+pub(super) fn attention(
     state: &State,
     now: TimeMs,
     agent: &AgentRow,
     shown: AgentState,
-) -> Option<(u8, api::BoardAgent)> {
-    let site = state.site(&agent.tenant);
-    let call = match &agent.activity {
-        AgentActivity::Offered(call) | AgentActivity::Talking(call) => state.calls.get(call),
-        AgentActivity::Idle | AgentActivity::WrapUp(_) => None,
-    };
+) -> Option<(u8, &'static str, Option<u64>)> {
+    if shown == AgentState::SignedOut {
+        return None;
+    }
+    let call = queue_call(state, agent);
     let held_since = call.and_then(|call| state.overdue_hold(call, now));
     let held_since = held_since.filter(|(holder, _)| **holder == agent.id);
-    let usual_ms = usual_talk_ms(state, agent);
     let talks_ms = now.since(agent.since);
+    let usual_ms = (shown == AgentState::Talking && talks_ms > limits::TALK_LONG_MS)
+        .then(|| usual_talk_ms(state, agent))
+        .flatten();
     let is_long = talks_ms > limits::TALK_LONG_MS.max(usual_ms.unwrap_or(0).saturating_mul(3));
     let reason = agent.paused.as_deref();
     let help = agent.workplace.help.as_ref();
-    let (rank, why, limit_ms) = if help.is_some() {
+    Some(if help.is_some() {
         (0, "help", None)
     } else if held_since.is_some() {
         (1, "hold", None)
     } else if shown == AgentState::Paused && agent.overdue {
-        let spec = reason.and_then(|reason| site?.pause(reason));
+        let spec = reason.and_then(|reason| state.site(&agent.tenant)?.pause(reason));
         (0, "pause_over", spec.and_then(|pause| pause.limit_ms))
     } else if shown == AgentState::Paused && agent.paused_by_misses() {
         (0, "missed", None)
@@ -240,25 +250,30 @@ fn notice(
         (5, "pause_follows", None)
     } else {
         return None;
-    };
-    let notice = api::BoardAgent {
+    })
+}
+
+fn notice(state: &State, now: TimeMs, agent: &AgentRow) -> Option<api::BoardAgent> {
+    let shown = committed_state(state, agent);
+    let (rank, why, limit_ms) = attention(state, now, agent, shown)?;
+    let (site, call) = (state.site(&agent.tenant), queue_call(state, agent));
+    Some(api::BoardAgent {
         id: agent.id.to_string(),
         name: site.and_then(|site| agent_name(site, &agent.id)),
         state: shown.as_str().to_owned(),
         since_at: agent.since.rfc3339(),
         why: why.to_owned(),
-        reason: match (help, shown) {
+        reason: match (&agent.workplace.help, shown) {
             (Some(help), _) => Some(help.text.clone()).filter(|text| !text.is_empty()),
             (None, AgentState::NoPhone) => {
                 Some(strowger_api::reword(&state.no_phone_reason(agent)))
             }
-            (None, _) => reason.map(str::to_owned),
+            (None, _) => agent.paused.clone(),
         },
         limit_ms,
         is_urgent: rank < 4,
         call: call.map(|call| call.id.to_string()),
-    };
-    Some((rank, notice))
+    })
 }
 
 /// How long calls of the queue last that the agent serves, with hold and wrap-up.
@@ -476,12 +491,17 @@ fn caller(state: &State, by: &BoardViewer<'_>, call: &CallRow) -> Option<api::Bo
 }
 
 /// Why a call looks stuck, if it does.
-fn stuck(state: &State, by: &BoardViewer<'_>, call: &CallRow) -> Option<api::BoardCall> {
+pub(super) fn stuck(
+    state: &State,
+    now: TimeMs,
+    sounds: &HashMap<LegId, LiveQuality>,
+    call: &CallRow,
+) -> Option<api::BoardCall> {
     let name = |leg: &LegRow| party(&call.from.number, &leg.role);
     let mut live = call.legs.iter().filter(|leg| leg.is_live());
     let silent = live.find_map(|leg| {
-        let sound = by.sounds.get(&leg.id)?;
-        let since = by.now.before(sound.so_far.silent_ms);
+        let sound = sounds.get(&leg.id)?;
+        let since = now.before(sound.so_far.silent_ms);
         if sound.is_silent {
             Some(("no_sound_from", Some(name(leg)), Some(since)))
         } else if sound.hears_nothing {
@@ -492,7 +512,7 @@ fn stuck(state: &State, by: &BoardViewer<'_>, call: &CallRow) -> Option<api::Boa
     });
     let held = call.held_since.filter(|since| {
         let is_answered = call.answered_at.is_some() && call.ending.is_none();
-        is_answered && by.now.since(*since) >= core_limits::HOLD_MAX_MS
+        is_answered && now.since(*since) >= core_limits::HOLD_MAX_MS
     });
     let held = held.map(|since| ("hold", None, Some(since)));
     let (why, party, since) = silent.or(held)?;
@@ -611,15 +631,10 @@ mod tests {
 
     #[test]
     fn agents_free_for_other_queues_do_not_count_while_callers_wait() {
-        let (scope, recent, sounds) = (
-            AccessScope::default(),
-            RollingStats::default(),
-            HashMap::new(),
-        );
+        let (scope, recent) = (AccessScope::default(), RollingStats::default());
         let by = BoardViewer {
             scope: &scope,
             recent: &recent,
-            sounds: &sounds,
             now: TimeMs(0),
         };
         let queue = |waiting, free| api::BoardQueue {

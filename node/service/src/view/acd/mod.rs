@@ -3,6 +3,7 @@
 pub(crate) mod agent_activity;
 pub(crate) mod agent_names;
 pub mod board;
+pub mod census;
 pub mod outages;
 
 pub use self::agent_activity::is_outbound_call;
@@ -128,55 +129,48 @@ fn serves_chat(state: &State, row: &AgentRow) -> bool {
         && chats.any(|(_, chat)| row.queues(spec).any(|queue| *queue == chat.queue))
 }
 
-/// Agents.
-pub fn agents(state: &State) -> Vec<api::Agent> {
+/// An agent.
+pub fn agent(state: &State, row: &AgentRow) -> api::Agent {
     // Times are counted up to the time of the log, so that every node shows the same.
     let now = state.meta.now;
-    state
-        .agents
-        .values()
-        .map(|row| {
-            let shown = agent_activity::display_state(state, row);
-            let spec = state
-                .site(&row.tenant)
-                .and_then(|site| site.agents.get(&row.id));
-            let call = state.current_call_of(row);
-            let reason = match shown {
-                AgentState::Paused => state.not_ready_reason(row),
-                AgentState::NoPhone => Some(strowger_api::reword(&state.no_phone_reason(row))),
-                _ => row.next_pause().map(|next| format!("then pause: {next}")),
-            };
-            api::Agent {
-                id: row.id.to_string(),
-                extension: row.extension.as_ref().map(ToString::to_string),
-                state: shown.as_str().to_owned(),
-                reason,
-                next_pause: row.next_pause().map(str::to_owned),
-                next_sign_out: !row.signed_in && shown != AgentState::SignedOut,
-                name: state
-                    .site(&row.tenant)
-                    .and_then(|site| agent_name(site, &row.id)),
-                since_at: row.since.rfc3339(),
-                calls: row.calls,
-                talk_ms: row.talk_ms,
-                times: times(row, now),
-                at_work_ms: row.work_ms_at(now),
-                team: spec.and_then(|spec| Some(spec.team.as_ref()?.to_string())),
-                skills: spec.map(|spec| levels(&spec.skills)).unwrap_or_default(),
-                call: call.map(|call| call.id.to_string()),
-                with: call.and_then(|call| agent_activity::party_of(state, call, row)),
-                chats: row.inbox.load(Medium::Chat) as u64,
-                inbox_connected: serves_chat(state, row)
-                    .then(|| state.has_inbox_for(row, Medium::Chat)),
-                queues: row.queues(spec).map(ToString::to_string).collect(),
-                loans: row
-                    .loans
-                    .iter()
-                    .map(|(queue, until)| (queue.to_string(), until.rfc3339()))
-                    .collect(),
-            }
-        })
-        .collect()
+    let shown = agent_activity::display_state(state, row);
+    let spec = state
+        .site(&row.tenant)
+        .and_then(|site| site.agents.get(&row.id));
+    let call = state.current_call_of(row);
+    let reason = match shown {
+        AgentState::Paused => state.not_ready_reason(row),
+        AgentState::NoPhone => Some(strowger_api::reword(&state.no_phone_reason(row))),
+        _ => row.next_pause().map(|next| format!("then pause: {next}")),
+    };
+    api::Agent {
+        id: row.id.to_string(),
+        extension: row.extension.as_ref().map(ToString::to_string),
+        state: shown.as_str().to_owned(),
+        reason,
+        next_pause: row.next_pause().map(str::to_owned),
+        next_sign_out: !row.signed_in && shown != AgentState::SignedOut,
+        name: state
+            .site(&row.tenant)
+            .and_then(|site| agent_name(site, &row.id)),
+        since_at: row.since.rfc3339(),
+        calls: row.calls,
+        talk_ms: row.talk_ms,
+        times: times(row, now),
+        at_work_ms: row.work_ms_at(now),
+        team: spec.and_then(|spec| Some(spec.team.as_ref()?.to_string())),
+        skills: spec.map(|spec| levels(&spec.skills)).unwrap_or_default(),
+        call: call.map(|call| call.id.to_string()),
+        with: call.and_then(|call| agent_activity::party_of(state, call, row)),
+        chats: row.inbox.load(Medium::Chat) as u64,
+        inbox_connected: serves_chat(state, row).then(|| state.has_inbox_for(row, Medium::Chat)),
+        queues: row.queues(spec).map(ToString::to_string).collect(),
+        loans: row
+            .loans
+            .iter()
+            .map(|(queue, until)| (queue.to_string(), until.rfc3339()))
+            .collect(),
+    }
 }
 
 /// An agent's display name, or else that of their extension.

@@ -31,9 +31,19 @@ use super::{count, desktop};
 
 /// Live calls, oldest first. `sounds` is how their legs sound, as far as that is known.
 pub fn calls(state: &State, now: TimeMs, sounds: &HashMap<LegId, LiveQuality>) -> Vec<api::Call> {
+    some_calls(state, state.calls.values(), now, sounds)
+}
+
+/// The given live calls.
+pub fn some_calls<'s>(
+    state: &State,
+    rows: impl IntoIterator<Item = &'s CallRow>,
+    now: TimeMs,
+    sounds: &HashMap<LegId, LiveQuality>,
+) -> Vec<api::Call> {
     // The answer for a site takes a look at all of its extensions, so it is found once.
     let mut encrypts = BTreeMap::new();
-    let calls = state.calls.values().map(|row| {
+    let calls = rows.into_iter().map(|row| {
         let known = encrypts.entry(&row.tenant);
         let encrypts = *known.or_insert_with(|| uses_encryption(state, row));
         api::Call {

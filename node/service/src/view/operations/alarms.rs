@@ -24,6 +24,7 @@ use strowger_platform::fault::code;
 use super::backups;
 use crate::limits;
 use crate::view::acd::agent_names::AgentLabels;
+use crate::view::acd::census::agents_with_specs;
 use crate::view::call::summary::format_duration;
 use crate::view::cluster::hosts;
 use crate::view::crm::{cases, erasures};
@@ -353,7 +354,8 @@ fn queues(state: &State, now: TimeMs, called: &AgentLabels<'_>, found: &mut Vec<
     let mut waiting: BTreeMap<(&TenantId, &QueueName), Staff> = BTreeMap::new();
     for (tenant, row) in &state.sites {
         for queue in row.site.queues.keys() {
-            if state.waiting_count(&(tenant.clone(), queue.clone())) > 0 {
+            let key = (tenant.clone(), queue.clone());
+            if state.waiting_count(&key) > 0 && state.free_agents(&key) == 0 {
                 waiting.insert((tenant, queue), Staff::default());
             }
         }
@@ -361,16 +363,13 @@ fn queues(state: &State, now: TimeMs, called: &AgentLabels<'_>, found: &mut Vec<
     if waiting.is_empty() {
         return;
     }
-    for agent in state.agents.values() {
-        let site = state.sites.get(&agent.tenant);
-        let spec = site.and_then(|row| row.site.agents.get(&agent.id));
+    for (agent, spec) in agents_with_specs(state) {
         let Some(spec) = spec.filter(|_| agent.signed_in) else {
             continue;
         };
-        let shown = state.agent_state(agent);
         for queue in agent.queues(Some(spec)) {
             if let Some(staff) = waiting.get_mut(&(&agent.tenant, queue)) {
-                match shown {
+                match agent.shown {
                     AgentState::Ready => staff.ready += 1,
                     AgentState::Paused => {
                         staff.paused += 1;
@@ -398,7 +397,7 @@ fn queues(state: &State, now: TimeMs, called: &AgentLabels<'_>, found: &mut Vec<
         let target = target.map_or(0, |spec| spec.sl_ms);
         let waiting = state.waiting_count(&key);
         // A short wait is normal in a queue and no reason for an alarm.
-        if state.free_agents(&key) == 0 && (waiting > staff.busy || longest > target) {
+        if waiting > staff.busy || longest > target {
             found.push(starved(queue, waiting, longest, &staff));
         }
     }

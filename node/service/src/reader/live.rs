@@ -1,0 +1,176 @@
+//! Incremental updates of the board, the agents and the live calls. Rows pass the same filters as in the full lists.
+
+use std::collections::BTreeSet;
+
+use axum::body::Bytes;
+use strowger_api as api;
+use strowger_api::ops::LiveQuery;
+use strowger_core::acd::agent::{AgentRow, AgentState};
+use strowger_core::ids::{AgentId, CallId};
+use strowger_core::state::{State, TenantKey};
+
+use super::Reader;
+use crate::acd::board_cache::BoardCacheKey;
+use crate::acd::live::{Frame, LiveBoard, LiveTable, Position};
+use crate::acd::planning::NextHour;
+use crate::crm::customer_names;
+use crate::error::ApiError;
+use crate::view;
+
+type LiveAgents = LiveTable<TenantKey<AgentId>>;
+
+impl Reader {
+    /// An [`api::LiveChanges`] as JSON.
+    pub async fn live_changes(&self, query: &LiveQuery) -> Result<Bytes, ApiError> {
+        let cache = &self.context.boards.live;
+        let frame = cache.frame(&self.context).await;
+        let (rights, since) = (
+            BoardCacheKey::for_principal(self, None),
+            query.since.as_deref(),
+        );
+        match query.list {
+            api::LiveList::Board => {
+                let mut live = cache.boards.get(rights).lock_owned().await;
+                if live.refreshed < Some(frame.at) {
+                    NextHour::refresh(&self.context);
+                    let board = self.scoped_board(&frame).await?;
+                    live.replace(board, frame.at)?;
+                }
+                let board = self.live_board(&live, query.queue.clone()).await?;
+                let head = api::LiveChanges {
+                    board: Some(board),
+                    ranks: live.ranks.clone(),
+                    ..self.live_head(&frame)
+                };
+                live.queues.respond(since, "queues", head)
+            }
+            api::LiveList::Agents => {
+                let mut live = cache.agents.get(rights).lock_owned().await;
+                if live.refreshed < Some(frame.at) {
+                    self.refresh_agents(&mut live, &frame).await?;
+                }
+                live.rows.respond(since, "agents", self.live_head(&frame))
+            }
+            api::LiveList::Calls => {
+                let mut live = cache.calls.get(rights).lock_owned().await;
+                if live.refreshed < Some(frame.at) {
+                    self.refresh_calls(&mut live, &frame).await?;
+                }
+                live.rows.respond(since, "calls", self.live_head(&frame))
+            }
+        }
+    }
+
+    fn live_head(&self, frame: &Frame) -> api::LiveChanges {
+        api::LiveChanges {
+            age_ms: frame.age_ms(&self.state()),
+            ..api::LiveChanges::default()
+        }
+    }
+
+    async fn live_board(
+        &self,
+        live: &LiveBoard,
+        queue: Option<String>,
+    ) -> Result<api::Board, ApiError> {
+        let shown = queue
+            .filter(|name| live.queues.contains(name))
+            .or_else(|| live.worst.clone());
+        self.complete_board(live.board.clone(), shown).await
+    }
+
+    /// The position advances last, so the next request repeats the work of a cancelled one.
+    async fn refresh_agents(&self, live: &mut LiveAgents, frame: &Frame) -> Result<(), ApiError> {
+        let mut agents = Vec::new();
+        let position = {
+            let state = self.state();
+            let changed = changed_agents(&state, live);
+            let may_drift = |row: &AgentRow| {
+                row.shown == AgentState::NoPhone || state.current_call_of(row).is_some()
+            };
+            for key in live.stale_keys(&state, &state.agents, changed, may_drift) {
+                let row = state.agents.get(&key);
+                let agent = row.and_then(|row| self.visible_agent(&state, row));
+                let call = row
+                    .filter(|_| agent.is_some())
+                    .and_then(|row| state.current_call_of(row));
+                match agent {
+                    Some(agent) => agents.push(agent),
+                    None => live.rows.remove(key.1.as_str()),
+                }
+                match call {
+                    Some(call) => live.watched.insert(key, call.id),
+                    None => live.watched.remove(&key),
+                };
+            }
+            Position::of(&state)
+        };
+        customer_names::name_agents(&self.context, &mut agents).await?;
+        for mut agent in agents {
+            agent.times.clear();
+            agent.at_work_ms = 0;
+            live.rows.put(&agent.id, &agent)?;
+        }
+        (live.position, live.refreshed) = (position, Some(frame.at));
+        Ok(())
+    }
+
+    async fn refresh_calls(
+        &self,
+        live: &mut LiveTable<CallId>,
+        frame: &Frame,
+    ) -> Result<(), ApiError> {
+        let now = self.now();
+        let (mut calls, position) = {
+            let state = self.state();
+            // Waits, queue positions and audio faults change without a write.
+            let mut volatile: BTreeSet<CallId> = frame.census.stuck.iter().copied().collect();
+            let changed = state.calls.journal().since(live.position.calls);
+            let changed = changed.map(|ids| {
+                ids.chain(live.watched.keys())
+                    .chain(&volatile)
+                    .copied()
+                    .collect()
+            });
+            let mut rows = Vec::new();
+            for id in live.stale_keys(&state, &state.calls, changed, |_| true) {
+                let row = state.calls.get(&id);
+                match row
+                    .filter(|row| self.scope.is_unrestricted() || self.scope.has_call(&state, row))
+                {
+                    Some(row) => rows.push(row),
+                    None => live.rows.remove(&id.to_string()),
+                }
+            }
+            volatile.extend(rows.iter().filter(|row| row.is_waiting()).map(|row| row.id));
+            live.watched = volatile.into_iter().map(|id| (id, id)).collect();
+            let mut calls = view::call::some_calls(&state, rows, now, &frame.census.sounds);
+            for call in &mut calls {
+                super::call::hide(&state, &self.scope, call);
+            }
+            (calls, Position::of(&state))
+        };
+        customer_names::name_calls(&self.context, &mut calls).await?;
+        for call in &calls {
+            live.rows.put(&call.id, call)?;
+        }
+        (live.position, live.refreshed) = (position, Some(frame.at));
+        Ok(())
+    }
+}
+
+/// The agents whose row or call has changed; `None` if a journal has overflowed.
+fn changed_agents(state: &State, live: &LiveAgents) -> Option<BTreeSet<TenantKey<AgentId>>> {
+    let calls: BTreeSet<CallId> = state
+        .calls
+        .journal()
+        .since(live.position.calls)?
+        .copied()
+        .collect();
+    let on_calls = live
+        .watched
+        .iter()
+        .filter_map(|(agent, call)| calls.contains(call).then_some(agent));
+    let agents = state.agents.journal().since(live.position.agents)?;
+    Some(agents.chain(on_calls).cloned().collect())
+}
