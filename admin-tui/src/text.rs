@@ -81,6 +81,52 @@ pub fn fit(text: &str, columns: usize) -> String {
     cut
 }
 
+/// Like [`fit`], but keeps up to `tail` columns of the end behind the ellipsis.
+pub fn fit_middle(text: &str, columns: usize, tail: usize) -> String {
+    if width(text) <= columns {
+        return fit(text, columns);
+    }
+    let (start, end) = ends(text, columns, tail);
+    fit(&format!("{start}…{end}"), columns)
+}
+
+/// The parts of an overlong text that [`fit_middle`] keeps.
+pub fn ends(text: &str, columns: usize, tail: usize) -> (&str, &str) {
+    fn bytes_within(chars: impl Iterator<Item = char>, columns: usize) -> usize {
+        let sizes = chars.scan(0, |used, c| {
+            *used += c.width().unwrap_or(0);
+            (*used <= columns).then_some(c.len_utf8())
+        });
+        sizes.sum()
+    }
+    let start = bytes_within(text.chars(), columns.saturating_sub(tail + 1));
+    let end = text.len() - bytes_within(text.chars().rev(), tail);
+    (&text[..start], &text[end..])
+}
+
+/// A case-insensitive sort key that orders numbers by value: `a2` before `a10`.
+pub fn natural_key(text: &str) -> Vec<u8> {
+    let text = text.to_lowercase();
+    // Generated IDs such as `call_00019A2` are zero-padded, and their letters are digits.
+    if text.contains("_000") {
+        return text.into_bytes();
+    }
+    let mut key = Vec::with_capacity(text.len() + 4);
+    for mut run in text
+        .as_bytes()
+        .chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit())
+    {
+        if run.first().is_some_and(u8::is_ascii_digit) {
+            while let [b'0', rest @ ..] = run {
+                run = rest;
+            }
+            key.extend([b'0', u8::try_from(run.len()).unwrap_or(u8::MAX)]);
+        }
+        key.extend_from_slice(run);
+    }
+    key
+}
+
 /// `text` aligned to the right in `columns` columns.
 pub fn fit_right(text: &str, columns: usize) -> String {
     let have = width(text);

@@ -3,11 +3,13 @@
 
 mod agent;
 mod alarm;
+pub mod bulk;
 mod caller;
 pub mod config;
 mod conversation;
 mod recording;
 mod service;
+mod team;
 
 use std::time::Instant;
 
@@ -73,6 +75,8 @@ enum Plan {
     Now(UserAction),
     /// It is done after a yes.
     Sure(UserAction),
+    /// A bulk action is previewed.
+    Bulk(Box<bulk::BulkRun>),
     /// Something has to be known first.
     Ask(InputPrompt),
     /// This is opened.
@@ -110,6 +114,7 @@ impl App {
     pub(super) fn plan_for(&mut self, act: ConsoleKeyAction, now: Instant) -> Vec<Effect> {
         let plan = match act {
             ConsoleKeyAction::Command => Plan::Ask(self.commands(now)),
+            ConsoleKeyAction::Team => self.plan_team_filter(),
             ConsoleKeyAction::Phone => Plan::Ask(self.phone_question(None)),
             ConsoleKeyAction::New => self.plan_new(),
             ConsoleKeyAction::Settings => self.plan_sections(config::Choice::Section),
@@ -117,6 +122,8 @@ impl App {
                 Plan::No(self.translations().translate(text).to_owned())
             }
             ConsoleKeyAction::Do(verb) => match self.intended_target(now) {
+                Some(target) if verb == Verb::Move => self.plan_move_prompt(&target),
+                Some(target) if self.is_bulk(verb, target.kind) => self.plan_marked(verb, None),
                 Some(target) => self.plan(verb, &target),
                 None => return Vec::new(),
             },
@@ -130,6 +137,7 @@ impl App {
         match plan {
             Plan::Now(deed) => return vec![Effect::Do(Box::new(deed))],
             Plan::Sure(deed) => self.mode = Mode::Confirm(Box::new(deed)),
+            Plan::Bulk(run) => self.mode = Mode::Bulk(run),
             Plan::Ask(question) => self.mode = Mode::Ask(question),
             Plan::Form(job) => return vec![Effect::Form(job)],
             Plan::Show(target) => self.open_page(target),
@@ -170,6 +178,10 @@ impl App {
                     None => Vec::new(),
                 }
             }
+            PromptPurpose::Team => {
+                self.show_team(&answer);
+                Vec::new()
+            }
             then => {
                 let plan = self.answered(then, answer);
                 self.follow(plan)
@@ -179,6 +191,9 @@ impl App {
 
     /// Takes the last deed back.
     pub(super) fn undo(&mut self, now: Instant) -> Vec<Effect> {
+        if let Some(run) = self.marks.undo.clone() {
+            return self.follow(Plan::Bulk(run));
+        }
         // After a while nobody remembers what that was.
         let is_forgotten = self.recent_action(now).is_none();
         let last = self.last.take();
@@ -211,7 +226,7 @@ impl App {
         now: Instant,
     ) {
         match outcome {
-            Ok(()) => (self.last, self.done_at) = (Some(deed), Some(now)),
+            Ok(()) => (self.last, self.done_at, self.marks.undo) = (Some(deed), Some(now), None),
             Err(failure) => {
                 let text = format!(
                     "{}: {}",
@@ -622,6 +637,9 @@ impl App {
         let name = |kind, id: &str| target_name(&self.model, &Target::new(kind, id));
         match then {
             PromptPurpose::Pause(agent) => Plan::Now(self.pause(&agent, &answer)),
+            PromptPurpose::Bulk(verb) => self.plan_marked(verb, Some(&answer)),
+            PromptPurpose::Move(agents) => self.plan_move(agents, &answer),
+            PromptPurpose::NewTeam(agents) => self.plan_new_team(agents, &answer),
             PromptPurpose::Prefer(call) => {
                 let who = name(TargetKind::Call, &call);
                 let agent = name(TargetKind::Agent, &answer);
@@ -745,7 +763,9 @@ impl App {
             },
             PromptPurpose::Config(choice) => self.plan_choice(choice, answer),
             PromptPurpose::Serve(service) => self.plan_customer_action(service, &answer),
-            PromptPurpose::Phone(_) | PromptPurpose::Command(_) => self.no_plan(),
+            PromptPurpose::Team | PromptPurpose::Phone(_) | PromptPurpose::Command(_) => {
+                self.no_plan()
+            }
         }
     }
 

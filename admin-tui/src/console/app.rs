@@ -10,6 +10,7 @@ use smart_default::SmartDefault;
 use strowger_api::Event;
 
 use super::act::UserAction;
+use super::act::bulk::{BulkRun, Marks};
 use super::ask::InputPrompt;
 use super::due::FetchRequest;
 use super::form::Form;
@@ -43,6 +44,8 @@ pub enum Mode {
     Help,
     /// Something harmful waits for y or n.
     Confirm(Box<UserAction>),
+    /// A bulk action is shown.
+    Bulk(Box<BulkRun>),
     /// A question waits for its answer.
     Ask(InputPrompt),
     /// A configuration form is open.
@@ -169,6 +172,10 @@ pub struct App {
     pub link: ClusterConnection,
     /// The screen as last drawn.
     pub drawn: LastFrame,
+    /// The marked rows.
+    pub marks: Marks,
+    /// The user has turned the detail pane off.
+    pub hides_detail_pane: bool,
     /// Lines the help is scrolled by.
     pub help_scroll: usize,
     /// The extension at which the user sits.
@@ -265,8 +272,10 @@ impl App {
             }
             Msg::Outcome(deed, outcome) => {
                 self.model.books.invalidate(&[]);
-                self.on_action_response(*deed, outcome, now);
-                Vec::new()
+                self.on_bulk_response(&deed, &outcome).unwrap_or_else(|| {
+                    self.on_action_response(*deed, outcome, now);
+                    Vec::new()
+                })
             }
             Msg::Form(outcome) => self.form_outcome(*outcome, now),
             Msg::Linked(made) => self.on_link_created(made),
@@ -492,6 +501,7 @@ impl App {
                 }
                 _ => Vec::new(),
             },
+            Mode::Bulk(_) => self.bulk_key(code, now),
             Mode::Help => self.help_key(code),
             Mode::Form(_) | Mode::Credentials(_) => self.form_key(code),
             Mode::Link(_) => self.link_key(code),
@@ -511,6 +521,7 @@ impl App {
                 Mode::Form(form) => form.handle_key(KeyCode::Char(letter)),
                 Mode::Browse
                 | Mode::Help
+                | Mode::Bulk(_)
                 | Mode::Confirm(_)
                 | Mode::Link(_)
                 | Mode::Credentials(_) => {}
@@ -596,6 +607,9 @@ impl App {
                 let next = self.sort(part).map_or(0, |sort| sort.column + 1);
                 self.sort_by(part, Some(next).filter(|next| *next < columns.len()), now);
             }
+            ConsoleKeyAction::ToggleMark => self.toggle_mark(now),
+            ConsoleKeyAction::MarkAll => self.toggle_all_marks(now),
+            ConsoleKeyAction::DetailPane => self.hides_detail_pane = !self.hides_detail_pane,
             ConsoleKeyAction::Turn => {
                 self.reverse_sort(self.focus());
             }
@@ -606,6 +620,7 @@ impl App {
             ConsoleKeyAction::Language => self.languages.cycle(),
             ConsoleKeyAction::Undo => return self.undo(now),
             ConsoleKeyAction::Command
+            | ConsoleKeyAction::Team
             | ConsoleKeyAction::Phone
             | ConsoleKeyAction::New
             | ConsoleKeyAction::Settings
@@ -637,8 +652,16 @@ impl App {
     /// Shows a view from its beginning.
     pub(super) fn show_view(&mut self, view: View) {
         self.view = view;
+        self.marks.rows.clear();
         self.opened.clear();
         self.mode = Mode::Browse;
+    }
+
+    /// Shows the agents of a team.
+    pub(super) fn show_team(&mut self, team: &str) {
+        self.show_view(View::Agents);
+        self.filters
+            .insert(View::Agents, format!("team:{}", team.replace(' ', "_")));
     }
 
     /// Goes on by a part of the first screen, or by a view.
@@ -703,6 +726,9 @@ impl App {
     fn back(&mut self) {
         if self.opened.pop().is_some() {
             return self.ask_anew();
+        }
+        if !self.marks.rows.is_empty() {
+            return self.marks.rows.clear();
         }
         if self.view == View::Now {
             // The callers of the worst queue are shown again.

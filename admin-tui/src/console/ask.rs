@@ -4,7 +4,7 @@
 use crossterm::event::KeyCode;
 
 use super::grid::CursorMove;
-use super::keys::ConsoleKeyAction;
+use super::keys::{ConsoleKeyAction, Verb};
 use super::target::Target;
 use crate::limits;
 
@@ -13,6 +13,14 @@ use crate::limits;
 pub enum PromptPurpose {
     /// This agent is paused for the reason.
     Pause(String),
+    /// The verb is applied to every marked row.
+    Bulk(Verb),
+    /// The agents are filtered by the team.
+    Team,
+    /// These agents are moved to the team or queue.
+    Move(Vec<Target>),
+    /// These agents form a team of that name.
+    NewTeam(Vec<Target>),
     /// This waiting caller is kept for the agent.
     Prefer(String),
     /// A party of this call is passed on to the number.
@@ -202,6 +210,8 @@ impl InputPrompt {
             PromptPurpose::Serve(CustomerAction::Note(_) | CustomerAction::Settle(_)) => {
                 limits::NOTE_CHARS_MAX
             }
+            PromptPurpose::Bulk(Verb::Message) => limits::MESSAGE_CHARS_MAX,
+            PromptPurpose::Bulk(Verb::Note | Verb::Settle) => limits::NOTE_CHARS_MAX,
             _ => limits::FILTER_CHARS_MAX,
         };
         if !letter.is_control() && self.typed.chars().count() < most {

@@ -2,7 +2,10 @@
 //!
 //! Views build grids from the model; only `draw` knows the terminal.
 
-use std::cmp::Ordering;
+mod layout;
+
+use std::cmp::Reverse;
+use std::sync::OnceLock;
 
 use super::target::{HasTarget, Target, TargetKind};
 use super::words::Translations;
@@ -78,15 +81,6 @@ impl Cell {
         Self {
             rank: Some(rank),
             ..self
-        }
-    }
-
-    fn order(&self, other: &Self) -> Ordering {
-        match (self.rank, other.rank) {
-            (Some(one), Some(other)) => one.cmp(&other),
-            (None, None) => self.text.to_lowercase().cmp(&other.text.to_lowercase()),
-            // Nothing comes before something.
-            (one, other) => one.cmp(&other),
         }
     }
 }
@@ -211,6 +205,8 @@ pub struct Grid {
     pub unsent: usize,
     /// The headings are shown.
     pub has_heads: bool,
+    /// The first layout, with the space it was made for.
+    layout: OnceLock<(usize, layout::Layout)>,
 }
 
 impl Grid {
@@ -226,6 +222,7 @@ impl Grid {
             has_more: false,
             unsent: 0,
             has_heads: true,
+            layout: OnceLock::new(),
             rows,
         }
     }
@@ -245,7 +242,7 @@ impl Grid {
     }
 
     /// The rows in which each word of `filter` is part of a cell or of the other name of the row, in upper or
-    /// lower case; behind a `!` the others.
+    /// lower case; behind a `!` the others. `column:value` must match a whole cell.
     pub fn filtered(mut self, filter: &str) -> Self {
         let wanted = filter.to_lowercase();
         let (wanted, is_inverse) = match wanted.strip_prefix('!') {
@@ -255,65 +252,64 @@ impl Grid {
         if wanted.trim().is_empty() {
             return self;
         }
+        let terms: Vec<_> = wanted
+            .split_whitespace()
+            .map(|word| self.term(word))
+            .collect();
         self.rows.retain(|row| {
-            let cells = row.cells.iter().map(|one| one.text.as_str());
-            let cells = cells.chain(row.also.as_deref());
-            let cells: Vec<String> = cells.map(str::to_lowercase).collect();
-            let mut words = wanted.split_whitespace();
-            let fits = words.all(|word| cells.iter().any(|cell| cell.contains(word)));
+            let fits = terms.iter().all(|&(column, word)| match column {
+                Some(column) => row.cells.get(column).is_some_and(|cell| {
+                    let text = cell.text.to_lowercase();
+                    // Only a list of queues has several values.
+                    let is_list = self
+                        .columns
+                        .get(column)
+                        .is_some_and(|one| one.head == "QUEUES");
+                    text.replace(' ', "_") == word
+                        || is_list && text.split(' ').any(|one| one == word)
+                }),
+                None => {
+                    let cells = row.cells.iter().map(|one| one.text.as_str());
+                    cells
+                        .chain(row.also.as_deref())
+                        .any(|text| text.to_lowercase().contains(word))
+                }
+            });
             fits != is_inverse
         });
         self
     }
 
-    /// The rows in the order of a column. Rows that are alike there keep theirs.
-    pub fn sorted(mut self, sort: Option<Sort>) -> Self {
-        let Some(sort) = sort else { return self };
-        self.rows.sort_by(|one, other| {
-            let cells = one.cells.get(sort.column).zip(other.cells.get(sort.column));
-            let order = cells.map_or(Ordering::Equal, |(one, other)| one.order(other));
-            if sort.is_down { order.reverse() } else { order }
-        });
-        self
+    /// Splits `column:value`, if the list has that column.
+    fn term<'w>(&self, word: &'w str) -> (Option<usize>, &'w str) {
+        let Some((name, value)) = word.split_once(':') else {
+            return (None, word);
+        };
+        let is_named =
+            |head: &str| !name.is_empty() && head.to_lowercase().replace(' ', "_") == name;
+        let mut columns = self.columns.iter().zip(&self.heads);
+        match columns.position(|(column, head)| is_named(column.head) || is_named(head)) {
+            Some(column) => (Some(column), value),
+            None => (None, word),
+        }
     }
 
-    /// Column widths for a space of `space` terminal columns, with two blanks between columns.
-    /// Every column gets its minimum first; the rest goes, one by one, to columns that need more, to vital ones first.
-    /// If the result has fewer widths than there are columns, the remaining columns do not fit.
-    pub fn widths(&self, space: usize) -> Vec<usize> {
-        let mut widths: Vec<usize> = Vec::new();
-        let mut used = 0;
-        for (column, head) in self.columns.iter().zip(&self.heads) {
-            let least = column.min.max(text::width(head));
-            let gap = if widths.is_empty() { 0 } else { 2 };
-            if used + gap + least > space {
-                break;
-            }
-            used += gap + least;
-            widths.push(least);
+    /// Sorts stably by a column; text is in natural order.
+    pub fn sorted(mut self, sort: Option<Sort>) -> Self {
+        let Some(sort) = sort else { return self };
+        let key = |row: &Row| {
+            let cell = row.cells.get(sort.column)?;
+            Some((
+                cell.rank,
+                cell.rank.is_none().then(|| text::natural_key(&cell.text)),
+            ))
+        };
+        if sort.is_down {
+            self.rows.sort_by_cached_key(|row| Reverse(key(row)));
+        } else {
+            self.rows.sort_by_cached_key(key);
         }
-        let needs: Vec<usize> = (0..widths.len())
-            .map(|i| {
-                let cells = self.rows.iter().filter_map(|row| row.cells.get(i));
-                cells.map(|cell| text::width(&cell.text)).max().unwrap_or(0)
-            })
-            .collect();
-        for is_first in [true, false] {
-            loop {
-                let before = used;
-                let columns = self.columns.iter().zip(widths.iter_mut()).zip(&needs);
-                for ((column, width), need) in columns {
-                    if *width < *need && used < space && (column.is_vital || !is_first) {
-                        *width += 1;
-                        used += 1;
-                    }
-                }
-                if used == before {
-                    break;
-                }
-            }
-        }
-        widths
+        self
     }
 }
 
@@ -428,9 +424,9 @@ mod tests {
     fn widths_fill_the_space_and_drop_columns_from_the_right() {
         let wide = line("東京支店東京支店", 3, "sip:a@b.example;line=1234567890");
         let grid = grid(vec![wide]);
-        assert_eq!(grid.widths(80), [16, 5, 31]);
-        assert_eq!(grid.widths(40).iter().sum::<usize>() + 4, 40);
-        assert_eq!(grid.widths(14), [7, 5]);
+        assert_eq!(grid.layout(80).widths, [16, 5, 31]);
+        assert_eq!(grid.layout(40).widths.iter().sum::<usize>() + 4, 40);
+        assert_eq!(grid.layout(14).widths, [7, 5]);
     }
 
     #[test]
@@ -442,8 +438,8 @@ mod tests {
             vec![row(TargetKind::Agent, "a", cells)],
             &Translations::default(),
         );
-        assert_eq!(grid.widths(26), [7, 17]);
-        assert_eq!(grid.widths(20), [5, 13]);
+        assert_eq!(grid.layout(26).widths, [7, 17]);
+        assert_eq!(grid.layout(20).widths, [5, 13]);
     }
 
     #[test]

@@ -54,8 +54,9 @@ impl App {
                 find_binding(code, self.intended_target(now).map(|target| target.kind)).is_some()
             }
             // A no does no harm.
-            Mode::Confirm(_) if "nN".contains(letter) => return false,
+            Mode::Confirm(_) | Mode::Bulk(_) if "nN".contains(letter) => return false,
             Mode::Confirm(_) => "yY".contains(letter),
+            Mode::Bulk(_) => "yYujkgG".contains(letter),
             Mode::Filter
             | Mode::Help
             | Mode::Ask(_)
@@ -64,7 +65,8 @@ impl App {
             | Mode::Credentials(_) => return false,
         };
         let is_soon = |at: Instant| now.saturating_duration_since(at) < TYPING;
-        let is_text = letter.is_alphabetic() && self.haste.typed_at.is_some_and(is_soon);
+        let is_text =
+            (letter.is_alphabetic() || letter == ' ') && self.haste.typed_at.is_some_and(is_soon);
         if is_key && !is_text {
             return false;
         }

@@ -18,6 +18,8 @@ pub enum Verb {
     SignIn,
     /// Signs an agent out.
     SignOut,
+    /// Moves agents to a team or queue.
+    Move,
     /// Writes a message to an agent.
     Message,
     /// Notes that somebody looks after an agent who has called for help.
@@ -139,6 +141,14 @@ pub enum ConsoleKeyAction {
     Find,
     /// Sorts the list by the next column.
     Sort,
+    /// Marks or unmarks the selected row.
+    ToggleMark,
+    /// Marks all rows, or none.
+    MarkAll,
+    /// Shows or hides the detail pane.
+    DetailPane,
+    /// Shows the agents of one team.
+    Team,
     /// Turns the order round.
     Turn,
     /// Shows or hides the help.
@@ -224,6 +234,7 @@ pub static BINDINGS: &[Binding] = bindings![
     "r" [Char('r')] "ready" "agent: set Ready or end wrap-up" [Agent] Do(Verb::Ready);
     "i" [Char('i')] "sign in" "agent: sign in" [Agent] Do(Verb::SignIn);
     "o" [Char('o')] "sign out" "agent: sign out" [Agent] Do(Verb::SignOut);
+    "v" [Char('v')] "move" "agent: move to a team or queue" [Agent] Do(Verb::Move);
     "K" [Char('K')] "acknowledge alarm" "alarm: acknowledge" [TargetKind::Alarm, TargetKind::Talks, TargetKind::Cases, TargetKind::List, Agent, Call, Campaign] Do(Verb::Acknowledge);
     "I" [Char('I')] "invite" "agent: create an invitation link" [Agent] Do(Verb::Invite);
     "+" [Char('+')] "prioritise" "waiting caller: move to front of queue" [Call] Do(Verb::First);
@@ -310,6 +321,10 @@ pub static BINDINGS: &[Binding] = bindings![
     "D" [Char('D')] "" "call history: search and play" [] ConsoleKeyAction::Show(View::History);
     "X" [Char('X')] "" "conversations: chat, e-mail, SMS" [] ConsoleKeyAction::Show(View::Conversations);
     "Shift-Tab" [BackTab] "" "previous panel or view" [] ConsoleKeyAction::Previous;
+    "@" [Char('@')] "teams" "show the agents of one team" [] ConsoleKeyAction::Team;
+    "Space" [Char(' ')] "mark row" "mark the row for a bulk action" [] ConsoleKeyAction::ToggleMark;
+    "*" [Char('*')] "" "mark all listed rows, or none" [] ConsoleKeyAction::MarkAll;
+    "|" [Char('|')] "" "toggle the detail pane (from 150 columns)" [] ConsoleKeyAction::DetailPane;
     "S" [Char('S')] "" "reverse the sort order" [] ConsoleKeyAction::Turn;
     "j ↓" [Char('j'), Down] "" "move down" [] ConsoleKeyAction::Go(CursorMove::Down);
     "k ↑" [Char('k'), Up] "" "move up" [] ConsoleKeyAction::Go(CursorMove::Up);

@@ -68,6 +68,7 @@ impl App {
             (
                 _,
                 Mode::Ask(_)
+                | Mode::Bulk(_)
                 | Mode::Confirm(_)
                 | Mode::Help
                 | Mode::Link(_)

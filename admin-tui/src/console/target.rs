@@ -69,7 +69,7 @@ pub enum TargetKind {
 }
 
 /// A thing.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Target {
     /// Its kind.
     pub kind: TargetKind,

@@ -1,6 +1,7 @@
 //! The whole console on a drawn screen. Here is its look; [`acts`] is about keys and clicks.
 
 mod acts;
+mod bulk;
 mod conversations;
 mod monitoring;
 mod passing;
@@ -373,7 +374,7 @@ fn chinese_screen_uses_the_words_of_the_trade() {
 #[test]
 fn every_list_shows_what_matters() {
     for (name, keys, words) in [
-        ("queues", "2", &["SL-C 71.0%", "58% ▼"][..]),
+        ("queues", "2", &["71%", "58% ▼"][..]),
         ("agents", "3", &["王小明 agent001", "午餐", "signing out"]),
         ("calls", "4", &["★王伟", "王小明", "talking", "waiting"]),
         ("phones", "5", &["1001", "sip:佐藤@127.0.0.9"]),

@@ -88,8 +88,7 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> Vec
         let (least, most) = match section {
             Section::List(Pane::Alarms) => {
                 let grid = app.grid(Pane::Alarms, now);
-                let lines = grid.rows.iter().enumerate();
-                let lines = lines.map(|(at, row)| problem(at, row, area.width).lines());
+                let lines = grid.rows.iter().map(|row| problem(row, area.width).lines());
                 let lines = u16::try_from(lines.sum::<usize>()).unwrap_or(u16::MAX);
                 let most = lines.max(1).saturating_add(1).min(area.height / 3);
                 (most.min(area.height / 4).max(2), most)
@@ -264,7 +263,7 @@ const PROBLEM_LINES: usize = 2;
 
 /// A problem as it would stand on the screen.
 struct Problem {
-    /// The mark, and the number.
+    /// The bullet.
     begin: String,
     /// The fault, in lines.
     what: Vec<String>,
@@ -282,9 +281,8 @@ impl Problem {
 }
 
 /// The problem in a row of their list, on a screen of this width.
-fn problem(index: usize, row: &Row, width: u16) -> Problem {
-    let mark = if row.is_urgent { "!" } else { " " };
-    let begin = format!("{mark}{} ", index + 1);
+fn problem(row: &Row, width: u16) -> Problem {
+    let begin = if row.is_urgent { " ! " } else { " • " }.to_owned();
     let text = |place: usize| row.cells.get(place).map_or("", |cell| cell.text.as_str());
     let room = usize::from(width)
         .saturating_sub(text::width(&begin))
@@ -324,7 +322,7 @@ fn problems(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid) {
     let mut spare = height.saturating_sub(shown + usize::from(all > shown));
     let mut y = 0;
     for (index, row) in grid.rows.iter().enumerate().skip(first).take(shown) {
-        let one = problem(index, row, area.width);
+        let one = problem(row, area.width);
         let extra = spare.min(one.lines().saturating_sub(1));
         spare -= extra;
         let tone = theme.tone(row.cells.first().map_or(Tone::Plain, |cell| cell.tone));

@@ -9,15 +9,21 @@ use crate::console::app::App;
 use crate::console::grid::{Grid, Tone};
 use crate::console::mouse::ClickAction;
 use crate::console::view::{Pane, View};
-use crate::console::views::{Line, LineStyle};
+use crate::console::views::{self, Line, LineStyle};
 use crate::render::Align;
 use crate::text;
 
-/// Columns before the first cell: the mark of the selected row, and that of a row that needs somebody.
+/// Columns before the first cell: the cursor, the urgency flag and the mark.
 const GUTTER: u16 = 3;
 
 /// Columns of a field's name in details.
 const FIELD_WIDTH: usize = 16;
+
+/// The narrowest terminal with a detail pane.
+const PANE_FROM: u16 = 150;
+
+/// Columns of the detail pane, with its border.
+const PANE_WIDTH: u16 = 58;
 
 /// The list of the present view.
 pub fn view(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
@@ -29,6 +35,7 @@ pub fn view(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
             canvas.put(area, (1, y), &text, canvas.theme.tone(Tone::Warn));
         }
     } else if app.is_loaded(now) {
+        let area = detail_pane(canvas, area, app, &grid, now);
         rows(canvas, area, app, (part, &grid));
         if app.view == View::Nodes {
             let used = u16::try_from(grid.rows.len().max(1) + 2).unwrap_or(u16::MAX);
@@ -39,39 +46,44 @@ pub fn view(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     }
 }
 
+/// Shows the selected row beside the list if there is room. Returns the area left for the list.
+fn detail_pane(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid, now: Instant) -> Rect {
+    // The nodes' gauges need the full width.
+    let is_shown = area.width >= PANE_FROM && !app.hides_detail_pane && app.view != View::Nodes;
+    let row = app
+        .selected_index(app.focus(), grid)
+        .and_then(|index| grid.rows.get(index));
+    let Some(row) = row.filter(|_| is_shown) else {
+        return area;
+    };
+    let width = area.width - PANE_WIDTH;
+    let pane = Rect {
+        x: area.x + width,
+        width: PANE_WIDTH,
+        ..area
+    };
+    let room = usize::from(PANE_WIDTH) - FIELD_WIDTH - 3;
+    let lines = views::preview(&app.view_context(now), app.view, (grid, row), room);
+    for y in 0..pane.height {
+        canvas.put(pane, (0, y), "│", canvas.theme.tone(Tone::Dim));
+        if let Some(line) = lines.get(usize::from(y)) {
+            detail_line(canvas, pane, y, line);
+        }
+    }
+    Rect { width, ..area }
+}
+
 /// A list with its headings. It scrolls so that the selected row stays visible.
 pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Pane, &Grid)) {
     let theme = canvas.theme;
     let (place, is_focused) = (app.selected_index(part, grid), app.focus() == part);
-    let widths = grid.widths(usize::from(area.width.saturating_sub(GUTTER + 1)));
+    let layout = grid.layout(usize::from(area.width.saturating_sub(GUTTER + 1)));
     let top = u16::from(grid.has_heads);
     if grid.has_heads {
-        heads(canvas, area, app, (part, grid), &widths);
+        heads(canvas, area, app, (part, grid), &layout.widths);
     }
     if grid.rows.is_empty() {
-        let all = grid.total.to_string();
-        let among = [("n", all.as_str())];
-        let among = app
-            .translations()
-            .format("no match in the first {n} rows", &among);
-        let why = match (grid.total, app.view) {
-            (0, View::Anyone) if app.filter().trim().is_empty() => {
-                app.translations().translate("type a name or number")
-            }
-            (0, View::Anyone) if !grid.has_more => app
-                .translations()
-                .translate("no match for this name or number"),
-            (0, View::History | View::Anyone) if grid.has_more => app
-                .translations()
-                .translate("no recent match: add a day, such as yesterday or 2026-11-22"),
-            (0, _) if grid.has_more => app
-                .translations()
-                .translate("no match so far: only part of the list was read"),
-            (0, _) => app.translations().translate("none"),
-            _ if grid.has_more => among.as_str(),
-            _ => app.translations().translate("nothing matches the filter"),
-        };
-        canvas.put(area, (GUTTER, top), why, theme.tone(Tone::Dim));
+        empty(canvas, area, app, grid, top);
         return;
     }
     let mut height = usize::from(area.height.saturating_sub(top));
@@ -104,9 +116,16 @@ pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Pane,
         if row.is_urgent {
             canvas.put(area, (1, y), "!", theme.tone(Tone::Bad));
         }
+        if app.marks.rows.contains(&row.target) {
+            canvas.put(area, (2, y), "*", theme.key());
+        }
         let mut x = GUTTER;
-        for ((column, width), cell) in grid.columns.iter().zip(&widths).zip(&row.cells) {
-            let text = align(column.align, &cell.text, *width);
+        let sizes = layout.widths.iter().zip(&layout.tails);
+        for ((column, (width, tail)), cell) in grid.columns.iter().zip(sizes).zip(&row.cells) {
+            let text = match column.align {
+                Align::Left => text::fit_middle(&cell.text, *width, *tail),
+                Align::Right => text::fit_right(&cell.text, *width),
+            };
             x = canvas.put(area, (x, y), &text, theme.tone(cell.tone)) + 2;
         }
         if is_selected && is_focused {
@@ -114,6 +133,33 @@ pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Pane,
         }
         canvas.add_hit_area(line(area, y), ClickAction::Row(part, index));
     }
+}
+
+/// Says why a list has no rows.
+fn empty(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid, top: u16) {
+    let all = grid.total.to_string();
+    let among = [("n", all.as_str())];
+    let among = app
+        .translations()
+        .format("no match in the first {n} rows", &among);
+    let why = match (grid.total, app.view) {
+        (0, View::Anyone) if app.filter().trim().is_empty() => {
+            app.translations().translate("type a name or number")
+        }
+        (0, View::Anyone) if !grid.has_more => app
+            .translations()
+            .translate("no match for this name or number"),
+        (0, View::History | View::Anyone) if grid.has_more => app
+            .translations()
+            .translate("no recent match: add a day, such as yesterday or 2026-11-22"),
+        (0, _) if grid.has_more => app
+            .translations()
+            .translate("no match so far: only part of the list was read"),
+        (0, _) => app.translations().translate("none"),
+        _ if grid.has_more => among.as_str(),
+        _ => app.translations().translate("nothing matches the filter"),
+    };
+    canvas.put(area, (GUTTER, top), why, canvas.theme.tone(Tone::Dim));
 }
 
 fn heads(

@@ -8,6 +8,7 @@
 //! key bar
 //! ```
 
+mod bulk;
 mod canvas;
 mod charts;
 mod first;
@@ -84,6 +85,7 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, theme: Theme, now: Instant) -> Las
     key_bar(&mut canvas, line(area, area.height - 1), app, now);
     failure(&mut canvas, area, app, now);
     match &app.mode {
+        Mode::Bulk(run) => bulk::draw(&mut canvas, middle, run, app.translations()),
         Mode::Confirm(deed) => popup::confirm(&mut canvas, area, deed, app.translations()),
         Mode::Ask(question) => popup::input_prompt(&mut canvas, area, question, app.translations()),
         Mode::Form(open) => form::form(&mut canvas, middle, app, open),
@@ -381,6 +383,12 @@ fn path(canvas: &mut Canvas<'_>, area: Rect, app: &App) {
 /// The last deed and how to take it back; or a transfer that rings; or what went wrong; or the node that answers.
 fn status(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let (theme, words) = (canvas.theme, app.translations());
+    let mut area = area;
+    if app.shows_list() && !app.marks.rows.is_empty() {
+        let text = words.format("{n} marked", &[("n", &app.marks.rows.len().to_string())]);
+        let used = canvas.put(area, (1, 0), &format!(" {text} "), theme.selected());
+        (area.x, area.width) = (area.x + used, area.width - used);
+    }
     if let Some(last) = app.recent_action(now) {
         let text = words.format("done: {deed}", &[("deed", last.what.as_str())]);
         let undo = if last.back.is_some() {
@@ -440,6 +448,7 @@ fn key_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
             (enter, words.translate("confirm")),
             (esc, words.translate("cancel")),
         ],
+        Mode::Bulk(ref run) => bulk::keys(app, run),
         Mode::Confirm(_) => vec![
             (("y", KeyCode::Char('y')), words.translate("yes")),
             (("n", KeyCode::Char('n')), words.translate("no")),
@@ -487,6 +496,15 @@ fn commands(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     // Commands for the selected thing come first, and those for everything last.
     let place = |one: &Binding| match (one.act, &target) {
         (ConsoleKeyAction::Open | ConsoleKeyAction::Back, _) => Some((0, 0)),
+        (ConsoleKeyAction::Do(verb), Some(target))
+            if verb != Verb::Acknowledge && app.is_bulk(verb, target.kind) =>
+        {
+            Some((0, 2))
+        }
+        (ConsoleKeyAction::Do(Verb::Move) | ConsoleKeyAction::Team, _) => {
+            (app.view == View::Agents).then_some((1, 9))
+        }
+        (ConsoleKeyAction::ToggleMark, _) => app.shows_list().then_some((2, 1)),
         (ConsoleKeyAction::Find, _) if app.view == View::History => Some((0, 1)),
         (ConsoleKeyAction::Do(verb @ Verb::Acknowledge), Some(target))
             if app.view == View::Alarms =>

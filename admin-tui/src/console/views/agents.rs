@@ -22,11 +22,12 @@ pub static NOTICES: [Column; 4] = [
 ];
 
 /// Columns of the list.
-pub static COLUMNS: [Column; 7] = [
+pub static COLUMNS: [Column; 8] = [
     left("AGENT", 14),
     left("STATE", 9),
     right("TIME", 5),
     priority_column("DETAILS", 12),
+    left("TEAM", 4),
     left("EXT", 4),
     right("CALLS", 5),
     left("QUEUES", 8),
@@ -57,7 +58,7 @@ pub fn attention_grid(look: &ViewContext<'_>) -> Grid {
     };
     let others = look.model.agents.iter().filter(is_other);
     let mut others: Vec<&Agent> = others.take(limits::FIRST_AGENTS_MAX).collect();
-    others.sort_by_key(|agent| agent.state == "ready");
+    others.sort_by_cached_key(|agent| (agent.state == "ready", text::natural_key(&agent.id)));
     let others = others.into_iter().map(|agent| {
         let cells = vec![
             text_cell(&short_label(look.model, &agent.id, agent.name.as_deref())),
@@ -113,7 +114,7 @@ fn with_party(look: &ViewContext<'_>, agent: &BoardAgent, reason: &str) -> Strin
 /// All agents, those at work first.
 pub fn grid(look: &ViewContext<'_>) -> Grid {
     let mut agents: Vec<&Agent> = look.model.agents.iter().collect();
-    agents.sort_by_key(|agent| agent.state == "signed_out");
+    agents.sort_by_cached_key(|agent| (agent.state == "signed_out", text::natural_key(&agent.id)));
     let rows = agents.into_iter().map(|agent| {
         let queues = agent.queues.join(" ");
         let cells = vec![
@@ -121,6 +122,7 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
             text_cell(&look.agent_state(agent)).tone(agent_tone(&agent.state)),
             duration_cell(look.since(&agent.since_at)),
             remark(look, agent),
+            optional_text_cell(agent.team.as_deref()),
             optional_text_cell(agent.extension.as_deref()),
             number_cell(agent.calls),
             optional_text_cell(Some(queues.as_str()).filter(|queues| !queues.is_empty())),

@@ -32,7 +32,7 @@ use std::time::Instant;
 pub use self::alarms::{problem_count, unacknowledged};
 pub use self::cases::owner_label;
 pub use self::nodes::gauges;
-use super::grid::{Cell, Grid, Tone, text_cell as cell};
+use super::grid::{Cell, Grid, Row, Tone, text_cell as cell};
 use super::model::{Model, Topic};
 use super::target::{HasTarget, Target, TargetKind};
 use super::view::{Pane, View};
@@ -401,6 +401,36 @@ fn known(target: &Target, look: &ViewContext<'_>) -> Vec<Line> {
         TargetKind::Trunk => trunks::detail(look, id),
         TargetKind::Cases | TargetKind::List => Vec::new(),
     }
+}
+
+/// The detail pane of a row, with values wrapped at `width`. It uses only data that the view keeps fresh, so moving
+/// the cursor sends no request.
+pub fn preview(
+    look: &ViewContext<'_>,
+    view: View,
+    (grid, row): (&Grid, &Row),
+    width: usize,
+) -> Vec<Line> {
+    if matches!(
+        view,
+        View::Agents | View::Calls | View::Phones | View::Trunks | View::Unreached
+    ) {
+        return known(&row.target, look);
+    }
+    let mut lines = Vec::new();
+    for (head, value) in grid.heads.iter().zip(&row.cells) {
+        for (index, part) in text::wrap(&value.text, width).iter().enumerate() {
+            lines.push(field(
+                if index == 0 { head } else { "" },
+                cell(part).tone(value.tone),
+            ));
+        }
+    }
+    let mut all = look.model.board.queues.iter();
+    if let Some(queue) = all.find(|queue| view == View::Queues && queue.name == row.target.id) {
+        lines.extend(queues::figures(look, queue));
+    }
+    lines
 }
 
 /// An agent by name and id.

@@ -35,7 +35,7 @@ pub static COLUMNS: [Column; 11] = [
     right("READY", 4),
     right("BUSY", 4),
     right("NOT RDY", 6),
-    right("SL DAY", 10),
+    right("SL DAY", 5),
     right("SL 30M", 6),
     right("ABAND", 5),
     right("ASA", 5),
@@ -62,11 +62,13 @@ pub fn board(look: &ViewContext<'_>) -> Grid {
     Grid::new(&BOARD, rows.collect(), look.words)
 }
 
-/// The list: the same with the name of the formula and the means.
+/// The list: the same with ASA and AHT.
 pub fn grid(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.board.queues.iter().map(|queue| {
         let mut cells = present(look, queue);
-        cells.push(text_cell(&level(queue, queue.today.as_ref())));
+        cells.push(percent_cell(
+            queue.today.as_ref().and_then(|one| one.sl_permille),
+        ));
         cells.extend(recent(queue));
         let today = queue.today.as_ref();
         cells.push(duration_cell(today.and_then(|one| one.asa_ms)));
@@ -225,7 +227,7 @@ pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
         "signed_out" => 2,
         _ => 1,
     };
-    agents.sort_by_key(|agent| place(&agent.state));
+    agents.sort_by_cached_key(|agent| (place(&agent.state), text::natural_key(&agent.id)));
     for agent in agents {
         let who = agent_label(agent.name.as_deref(), &agent.id);
         let state = look.agent_state(agent);
@@ -242,7 +244,7 @@ pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     lines
 }
 
-fn figures(look: &ViewContext<'_>, queue: &BoardQueue) -> Vec<Line> {
+pub(super) fn figures(look: &ViewContext<'_>, queue: &BoardQueue) -> Vec<Line> {
     let goal = queue.sl_goal_permille.map(percent).unwrap_or_default();
     let target = queue.sl_target_ms.map(text::duration).unwrap_or_default();
     let values = [("goal", goal.as_str()), ("target", target.as_str())];

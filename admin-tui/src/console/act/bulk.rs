@@ -1,0 +1,353 @@
+//! Marked rows, and bulk actions on them: preview, progress and a result per row.
+//!
+//! Each row is planned and sent like a single action, so permissions and the audit log apply per row.
+
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+use crossterm::event::KeyCode;
+
+use super::{Plan, UserAction};
+use crate::console::app::{App, Effect, Mode};
+use crate::console::ask::PromptPurpose;
+use crate::console::grid::CursorMove;
+use crate::console::keys::{BINDINGS, Binding, ConsoleKeyAction, Verb, find_binding};
+use crate::console::target::{Target, TargetKind};
+use crate::console::view::View;
+use crate::console::views::target_name;
+use crate::error::{self, Exit, Failure};
+use crate::text;
+
+/// The marks of the current list.
+#[derive(Debug, Default)]
+pub struct Marks {
+    /// The marked rows, including those that the filter hides.
+    pub rows: BTreeSet<Target>,
+    /// The reversal of the last action, if that was a bulk action.
+    pub undo: Option<Box<BulkRun>>,
+}
+
+/// The progress of a request.
+#[derive(Clone, Debug, PartialEq)]
+pub enum StepState {
+    /// Not sent.
+    Pending,
+    /// Awaiting its response.
+    Sent,
+    /// Succeeded.
+    Done,
+    /// Rejected or unanswered, for this reason.
+    Failed(String),
+    /// Not applicable to the row, for this reason.
+    Skipped(String),
+}
+
+/// One request of a bulk action.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Step {
+    /// The rows that it covers, with their names.
+    pub rows: Vec<(Target, String)>,
+    /// The request; `None` if skipped.
+    pub action: Option<UserAction>,
+    /// Its progress.
+    pub state: StepState,
+}
+
+/// The phase of a bulk action.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Phase {
+    /// Awaiting confirmation.
+    Preview,
+    /// Sending one request at a time.
+    Running,
+    /// Awaiting the last response.
+    Stopping,
+    /// Showing the results.
+    Finished,
+}
+
+/// A bulk action.
+#[derive(Clone, Debug, PartialEq)]
+pub struct BulkRun {
+    /// Its translated name.
+    pub title: String,
+    /// Its requests.
+    pub steps: Vec<Step>,
+    /// Its phase.
+    pub phase: Phase,
+    /// The first row shown.
+    pub scroll: usize,
+}
+
+impl BulkRun {
+    pub(super) fn new(title: &str, steps: Vec<Step>) -> Box<Self> {
+        Box::new(Self {
+            title: text::sanitise(title).into_owned(),
+            steps,
+            phase: Phase::Preview,
+            scroll: 0,
+        })
+    }
+
+    /// Counts the rows in matching states.
+    pub fn count(&self, matches: impl Fn(&StepState) -> bool) -> usize {
+        self.steps
+            .iter()
+            .filter(|step| matches(&step.state))
+            .map(|step| step.rows.len())
+            .sum()
+    }
+}
+
+/// The binding of a verb that can act on many rows of this kind. Other verbs act on the selected row.
+fn bulk_binding(verb: Verb, kind: TargetKind) -> Option<&'static Binding> {
+    use Verb::*;
+    let is_bulk = match verb {
+        PassOn | Park => kind == TargetKind::Conversation,
+        Pause | Ready | SignIn | SignOut | Message | HelpSeen | Acknowledge | First | HangUp
+        | Review | CallBack | Cancel | Retry | Dismiss | Forward | Silence | Ring | PutBack
+        | Open | Close | Follow | List | Assign | Note | Settle | Reopen | Halt | Resume
+        | TakeOut => true,
+        _ => false,
+    };
+    BINDINGS
+        .iter()
+        .find(|one| is_bulk && one.act == ConsoleKeyAction::Do(verb) && one.applies_to(Some(kind)))
+}
+
+impl App {
+    /// True while a list, whose rows can be marked, fills the screen.
+    pub(in crate::console) fn shows_list(&self) -> bool {
+        self.view != View::Now && self.opened.is_empty()
+    }
+
+    /// Toggles the selected row's mark and moves down.
+    pub(in crate::console) fn toggle_mark(&mut self, now: Instant) {
+        if let Some(target) = self.intended_target(now).filter(|_| self.shows_list()) {
+            if !self.marks.rows.remove(&target) {
+                self.marks.rows.insert(target);
+            }
+            self.move_selection(CursorMove::Down, now);
+        }
+    }
+
+    /// Marks all rows that pass the filter, or clears all marks if they are marked already.
+    pub(in crate::console) fn toggle_all_marks(&mut self, now: Instant) {
+        if !self.shows_list() {
+            return;
+        }
+        let (grid, before) = (self.grid(self.focus(), now), self.marks.rows.len());
+        self.marks
+            .rows
+            .extend(grid.rows.iter().map(|row| row.target.clone()));
+        if self.marks.rows.len() == before {
+            self.marks.rows.clear();
+        }
+    }
+
+    /// The marked rows in natural order; none while a row is open.
+    pub(in crate::console) fn marked(&self) -> Vec<&Target> {
+        let mut rows: Vec<&Target> = self
+            .marks
+            .rows
+            .iter()
+            .filter(|_| self.shows_list())
+            .collect();
+        rows.sort_by_cached_key(|target| text::natural_key(&target.id));
+        rows
+    }
+
+    /// True if the verb would act on the marked rows instead of the selected one.
+    pub(in crate::console) fn is_bulk(&self, verb: Verb, kind: TargetKind) -> bool {
+        self.shows_list()
+            && !self.marks.rows.is_empty()
+            && (verb == Verb::Move || bulk_binding(verb, kind).is_some())
+    }
+
+    /// Plans a verb for the marked rows. A prompt is shown once, and its `answer` applies to all of them.
+    pub(super) fn plan_marked(&self, verb: Verb, answer: Option<&str>) -> Plan {
+        let (words, marked) = (self.translations(), self.marked());
+        let Some(binding) = marked
+            .iter()
+            .find_map(|target| bulk_binding(verb, target.kind))
+        else {
+            return self.no_plan();
+        };
+        let title = words.translate(binding.word);
+        let mut steps = Vec::new();
+        for &target in &marked {
+            let plan = bulk_binding(verb, target.kind)
+                .map_or_else(|| self.no_plan(), |_| self.plan(verb, target));
+            let plan = match (plan, answer) {
+                _ if self.is_redundant(verb, target) => self.no_change(),
+                (Plan::Ask(prompt), Some(answer)) => self.answered(prompt.then, answer.to_owned()),
+                (Plan::Ask(mut prompt), None) => {
+                    prompt.text = words.format(
+                        "{prompt} (for all {n} marked)",
+                        &[("prompt", &prompt.text), ("n", &marked.len().to_string())],
+                    );
+                    prompt.then = PromptPurpose::Bulk(verb);
+                    return Plan::Ask(prompt);
+                }
+                (plan, _) => plan,
+            };
+            steps.push(self.bulk_step(&[target], plan));
+        }
+        Plan::Bulk(BulkRun::new(title, steps))
+    }
+
+    /// The step that carries out a plan for these rows.
+    pub(super) fn bulk_step(&self, targets: &[&Target], plan: Plan) -> Step {
+        let (action, state) = match plan {
+            Plan::Now(action) | Plan::Sure(action) => (Some(action), StepState::Pending),
+            Plan::No(why) => (None, StepState::Skipped(why)),
+            _ => (
+                None,
+                StepState::Skipped(
+                    self.translations()
+                        .translate("action not available here")
+                        .to_owned(),
+                ),
+            ),
+        };
+        let rows = targets
+            .iter()
+            .map(|&target| (target.clone(), target_name(&self.model, target)));
+        Step {
+            rows: rows.collect(),
+            action,
+            state,
+        }
+    }
+
+    /// Handles a key while a bulk action is shown.
+    pub(in crate::console) fn bulk_key(&mut self, code: KeyCode, now: Instant) -> Vec<Effect> {
+        let Mode::Bulk(run) = &mut self.mode else {
+            return Vec::new();
+        };
+        match (run.phase, code) {
+            (Phase::Preview, KeyCode::Char('y' | 'Y')) => {
+                run.phase = Phase::Running;
+                return self.advance_bulk();
+            }
+            (Phase::Preview, KeyCode::Char('n' | 'N') | KeyCode::Esc)
+            | (Phase::Finished, KeyCode::Enter | KeyCode::Esc) => self.mode = Mode::Browse,
+            (Phase::Running, KeyCode::Esc) => run.phase = Phase::Stopping,
+            (Phase::Finished, KeyCode::Char('u')) => return self.undo(now),
+            _ => {
+                if let Some(ConsoleKeyAction::Go(step)) =
+                    find_binding(code, None).map(|one| one.act)
+                {
+                    let page = self.drawn.page;
+                    run.scroll = step.apply(run.scroll, run.count(|_| true), page);
+                }
+            }
+        }
+        Vec::new()
+    }
+
+    /// Records a response and continues; `None` if the action is not part of the running bulk action.
+    pub(in crate::console) fn on_bulk_response(
+        &mut self,
+        action: &UserAction,
+        outcome: &Result<(), Failure>,
+    ) -> Option<Vec<Effect>> {
+        let Mode::Bulk(run) = &mut self.mode else {
+            return None;
+        };
+        let step = run
+            .steps
+            .iter_mut()
+            .find(|step| step.state == StepState::Sent && step.action.as_ref() == Some(action))?;
+        step.state = match outcome {
+            Ok(()) => StepState::Done,
+            Err(failure) => StepState::Failed(error::format_problem_short(&failure.problem())),
+        };
+        // Every remaining row would wait for the same timeout.
+        if outcome
+            .as_ref()
+            .is_err_and(|failure| failure.exit() == Exit::Unreachable)
+        {
+            run.phase = Phase::Stopping;
+        }
+        Some(self.advance_bulk())
+    }
+
+    /// Sends the next request, or finishes. Failed and unsent rows stay marked for a retry.
+    fn advance_bulk(&mut self) -> Vec<Effect> {
+        let Mode::Bulk(run) = &mut self.mode else {
+            return Vec::new();
+        };
+        if run.phase == Phase::Running
+            && let Some(step) = run
+                .steps
+                .iter_mut()
+                .find(|step| step.state == StepState::Pending)
+            && let Some(action) = step.action.clone()
+        {
+            step.state = StepState::Sent;
+            return vec![Effect::Do(Box::new(action))];
+        }
+        (run.phase, run.scroll) = (Phase::Finished, 0);
+        run.steps.sort_by_key(|step| {
+            (
+                !matches!(step.state, StepState::Failed(_)),
+                step.state == StepState::Done,
+            )
+        });
+        let undoing = |what: &str| {
+            self.languages
+                .current()
+                .format("undo: {deed}", &[("deed", what)])
+        };
+        let mut reversal = Vec::new();
+        for step in run
+            .steps
+            .iter()
+            .filter(|step| matches!(step.state, StepState::Done | StepState::Skipped(_)))
+        {
+            for (target, _) in &step.rows {
+                self.marks.rows.remove(target);
+            }
+            if let Some(UserAction {
+                what,
+                back: Some(back),
+                ..
+            }) = &step.action
+            {
+                let action = UserAction {
+                    what: undoing(what),
+                    order: back.clone(),
+                    back: None,
+                };
+                reversal.push(Step {
+                    rows: step.rows.clone(),
+                    action: Some(action),
+                    state: StepState::Pending,
+                });
+            }
+        }
+        self.marks.undo =
+            (!reversal.is_empty()).then(|| BulkRun::new(&undoing(&run.title), reversal));
+        self.last = None;
+        Vec::new()
+    }
+
+    pub(super) fn no_change(&self) -> Plan {
+        Plan::No(self.translations().translate("no change needed").to_owned())
+    }
+
+    /// True if the agent is in the verb's target state already. Undoing a no-op would change that state.
+    fn is_redundant(&self, verb: Verb, target: &Target) -> bool {
+        let agent = self
+            .model
+            .agent(&target.id)
+            .filter(|_| target.kind == TargetKind::Agent);
+        agent.is_some_and(|agent| match verb {
+            Verb::SignIn => agent.state != "signed_out",
+            Verb::SignOut => agent.state == "signed_out",
+            Verb::Pause => matches!(agent.state.as_str(), "paused" | "signed_out"),
+            _ => false,
+        })
+    }
+}

@@ -1,0 +1,92 @@
+//! Column widths, and truncation that keeps names distinct.
+
+use std::collections::HashSet;
+
+use super::Grid;
+use crate::text;
+
+/// Headings of the columns whose values must stay distinguishable when truncated.
+const NAME_COLUMNS: [&str; 8] = [
+    "QUEUE", "AGENT", "TEAM", "CAMPAIGN", "TRUNK", "MAILBOX", "NAME", "ID",
+];
+
+/// The columns that fit into a given space.
+#[derive(Clone, Debug)]
+pub struct Layout {
+    /// Their widths.
+    pub widths: Vec<usize>,
+    /// How much of a truncated cell's end each of them shows, for [`text::fit_middle`].
+    pub tails: Vec<usize>,
+}
+
+impl Grid {
+    /// Fits the columns into `space`, two blanks apart. Each gets its minimum, dropping columns from the right; the
+    /// rest goes to those that need more, priority columns first. It reads every row, so the result is cached.
+    pub fn layout(&self, space: usize) -> Layout {
+        match self.layout.get_or_init(|| (space, self.measure(space))) {
+            (cached, layout) if *cached == space => layout.clone(),
+            _ => self.measure(space),
+        }
+    }
+
+    fn measure(&self, space: usize) -> Layout {
+        let (mut widths, mut needs, mut names) = (Vec::new(), Vec::new(), Vec::new());
+        let mut used = 0;
+        for (index, (column, head)) in self.columns.iter().zip(&self.heads).enumerate() {
+            let cells = self.rows.iter().filter_map(|row| row.cells.get(index));
+            let texts = cells.map(|cell| cell.text.as_str());
+            let need = texts.clone().map(text::width).max().unwrap_or(0);
+            let mut least = column.min.max(text::width(head));
+            if index == 0 && column.head == "QUEUE" {
+                // Queue names tend to share a client prefix.
+                least = least.max(need.min(space * 3 / 10));
+            }
+            let is_name =
+                NAME_COLUMNS.contains(&column.head) || NAME_COLUMNS.contains(&head.as_str());
+            let long: HashSet<&str> = texts
+                .filter(|name| is_name && text::width(name) > least)
+                .collect();
+            let gap = if index == 0 { 0 } else { 2 };
+            least = (least..=space / 2)
+                .find(|width| distinct_tail(&long, *width).is_some())
+                .unwrap_or(least);
+            if used + gap + least > space {
+                break;
+            }
+            used += gap + least;
+            widths.push(least);
+            needs.push(need);
+            names.push(long);
+        }
+        for is_first in [true, false] {
+            loop {
+                let before = used;
+                for ((column, width), need) in self.columns.iter().zip(&mut widths).zip(&needs) {
+                    if *width < *need && used < space && (column.is_vital || !is_first) {
+                        *width += 1;
+                        used += 1;
+                    }
+                }
+                if used == before {
+                    break;
+                }
+            }
+        }
+        let tails = names
+            .iter()
+            .zip(&widths)
+            .map(|(names, width)| distinct_tail(names, *width).unwrap_or(width / 2))
+            .collect();
+        Layout { widths, tails }
+    }
+}
+
+/// A tail length that keeps `names` distinct in `width` columns: none if possible, otherwise preferably half.
+fn distinct_tail(names: &HashSet<&str>, width: usize) -> Option<usize> {
+    [0, width / 2].into_iter().chain(1..width).find(|tail| {
+        let mut seen = HashSet::new();
+        names
+            .iter()
+            .all(|name| text::width(name) <= width || seen.insert(text::ends(name, width, *tail)))
+    })
+}
