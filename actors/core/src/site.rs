@@ -393,6 +393,22 @@ pub struct QueueSpec {
     /// The address that agents' screens open with a call; names in braces stand for values.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pop: Option<String>,
+    /// Live alarm thresholds.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub thresholds: QueueThresholds,
+}
+
+/// The limits at which a queue raises an alarm; 0 = off. They do not affect routing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueueThresholds {
+    /// Waiting calls and chats.
+    pub waiting: u64,
+    /// The longest current wait.
+    pub wait_ms: u64,
+    /// The lowest acceptable 30-minute service level.
+    pub sl_percent: u64,
+    /// The 30-minute abandon rate.
+    pub abandon_percent: u64,
 }
 
 impl QueueSpec {

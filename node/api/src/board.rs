@@ -78,6 +78,33 @@ pub struct BoardQueue {
     pub missing_agents: Option<u64>,
     /// Agents needed at the forecast peak of the next hour; `null` in totals and without a forecast.
     pub needed_next_hour: Option<u64>,
+    /// Web chats that are waiting or offered. `waiting` excludes them.
+    pub chats: u64,
+    /// When the oldest of them entered the queue.
+    pub chats_since_at: Option<String>,
+    /// The live thresholds it has reached: `waiting`, `wait`, `service_level` or `abandons`. Empty in totals.
+    pub breaches: Vec<String>,
+}
+
+impl BoardQueue {
+    /// Waiting calls and chats.
+    pub fn all_waiting(&self) -> u64 {
+        self.waiting.saturating_add(self.chats)
+    }
+
+    /// The arrival of the longest-waiting call or chat.
+    pub fn oldest_since_at(&self) -> Option<&str> {
+        self.waiting_since_at
+            .iter()
+            .chain(&self.chats_since_at)
+            .map(String::as_str)
+            .min()
+    }
+
+    /// True if it has reached this threshold.
+    pub fn is_breached(&self, threshold: &str) -> bool {
+        self.breaches.iter().any(|name| name == threshold)
+    }
 }
 
 /// A digital channel of a queue on the dashboard.

@@ -369,6 +369,8 @@ pub mod code {
     pub const ADDRESS_UNHELD: &str = "SW0618";
     /// Callers wait and no agent is free.
     pub const QUEUE_STARVED: &str = "SW0619";
+    /// A queue has reached a live threshold.
+    pub const QUEUE_THRESHOLD: &str = "SW1223";
 
     /// The demonstration folder cannot be used.
     pub const DEMO_FOLDER: &str = "SW0501";

@@ -6,6 +6,7 @@ use super::{ConversationPhase, ConversationRow, Medium, OutboundMessage};
 use crate::acd::dispatch::Dispatch;
 use crate::acd::waiting_line::WaitingLine;
 use crate::ids::{AccountId, AgentId, InteractionId, QueueName, TenantId};
+use crate::time::TimeMs;
 
 /// The indexes of open conversations.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -13,6 +14,8 @@ pub(crate) struct ConversationIndex {
     /// The ACD pools of each channel in use.
     pub(crate) lanes: BTreeMap<Medium, Dispatch>,
     pub(crate) lines: BTreeMap<((TenantId, QueueName), Medium), WaitingLine>,
+    /// Waiting chats by queue entry. Their lines order them by seniority, which survives a requeue.
+    pub(crate) chat_entries: BTreeMap<(TenantId, QueueName), BTreeSet<(TimeMs, InteractionId)>>,
     /// Grouped by everything that their release depends on.
     pub(crate) deferred: BTreeMap<(TenantId, AccountId, QueueName), BTreeSet<InteractionId>>,
     /// Without the parked ones.
@@ -37,6 +40,12 @@ impl ConversationIndex {
                 .entry(((row.tenant.clone(), row.queue.clone()), row.medium()))
                 .or_default();
             line.insert(visit.priority, visit.since, visit.order);
+            if row.medium() == Medium::Chat {
+                self.chat_entries
+                    .entry((row.tenant.clone(), row.queue.clone()))
+                    .or_default()
+                    .insert((visit.entered_at, row.id));
+            }
         }
         if row.phase == ConversationPhase::Deferred {
             self.deferred
@@ -66,6 +75,14 @@ impl ConversationIndex {
             },
         );
         if let Some(visit) = row.queue_entry().filter(|_| row.is_in_line()) {
+            shrink(
+                &mut self.chat_entries,
+                &(row.tenant.clone(), row.queue.clone()),
+                |chats| {
+                    chats.remove(&(visit.entered_at, row.id));
+                    chats.is_empty()
+                },
+            );
             shrink(
                 &mut self.lines,
                 &((row.tenant.clone(), row.queue.clone()), row.medium()),

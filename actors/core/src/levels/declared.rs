@@ -150,6 +150,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("ScriptRun.notice", 3),
     ("ScriptRun.offered", 3),
     ("Site.failed_transfer", 3),
+    ("QueueSpec.thresholds", 3),
     ("SiteRow.delegated_routes", 3),
     ("SiteRow.tenures", 3),
     ("SyntheticCall.details", 3),

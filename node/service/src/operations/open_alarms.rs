@@ -24,6 +24,7 @@ use crate::crm::customer_names::name_alarms;
 use crate::error::ApiError;
 use crate::reader::{Reader, Unscoped};
 use crate::security::access_scope::AccessScope;
+use crate::view::acd::thresholds;
 use crate::view::operations::alarms::{Finding, alarms, findings};
 use crate::{NodeContext, limits};
 
@@ -223,6 +224,7 @@ impl NodeContext {
             found.push(Finding::new(code::INVARIANT, "compare", what, PAGE));
         }
         found.extend(findings(&state, now));
+        found.extend(thresholds::findings(&state, &self.recent, now));
         self.add_unavailable(&mut found);
         found
     }

@@ -41,7 +41,8 @@ const DELEGATED: [(&str, &str, &str); 12] = [
         "strategy ring_s wrap_s missed_max hold_max_s hold_return_s music agent_announcement sl_s sl_percent \
          sl_formula short_abandon_s skills sticky_s outcome language announce_s announce_position announce_wait \
          advert advert_key exit exit_key overflow max_wait_s max_length no_agents redial_s callback_key \
-         callback_after_s callback_attempts callback_pause_s callback_hours callback_first",
+         callback_after_s callback_attempts callback_pause_s callback_hours callback_first alarm_waiting \
+         alarm_wait_s alarm_sl_percent alarm_abandon_percent",
         "weight slope age_max_s relax survey script",
     ),
     ("number", "target greeting hours closed language", ""),

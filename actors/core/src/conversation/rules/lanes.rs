@@ -14,6 +14,7 @@ use crate::conversation::{ConversationPhase, ConversationRow, Medium};
 use crate::ids::{AccountId, AgentId, InteractionId, QueueName, TenantId};
 use crate::site::AccountSpec;
 use crate::state::{State, TenantKey};
+use crate::time::TimeMs;
 
 impl State {
     /// False if the channel requires a connected inbox, and the agent has none.
@@ -54,6 +55,11 @@ impl State {
             .get(&(tenant.clone(), account.clone()))
             .copied()
             .unwrap_or(0)
+    }
+
+    /// When the oldest of a queue's waiting and offered web chats entered it.
+    pub fn chats_waiting_since(&self, queue: &TenantKey<QueueName>) -> Option<TimeMs> {
+        Some(self.conversation_index.chat_entries.get(queue)?.first()?.0)
     }
 
     /// A queue's waiting and offered conversations of one channel.

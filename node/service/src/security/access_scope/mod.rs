@@ -291,7 +291,9 @@ impl AccessScope {
         let about = finding.about.as_str();
         match finding.code.as_str() {
             _ if self.is_unrestricted() => true,
-            code::QUEUE_STARVED => self.sees(state, ScopedResource::Queue(about)),
+            code::QUEUE_STARVED | code::QUEUE_THRESHOLD => {
+                self.sees(state, ScopedResource::Queue(about))
+            }
             code::STORAGE_QUOTA | code::CHANNEL_QUOTA => {
                 self.sees_stats(state, StatsGrouping::Client, about)
             }

@@ -13,6 +13,7 @@ use strowger_core::acd::agent::{AgentActivity, AgentRow, AgentState};
 use strowger_core::acd::rules::queue_order::LiveWaitReason;
 use strowger_core::call::quality::LiveQuality;
 use strowger_core::call::{CallRow, LegRow};
+use strowger_core::conversation::Medium;
 use strowger_core::ids::{CustomerId, LegId, QueueName};
 use strowger_core::limits as core_limits;
 use strowger_core::state::State;
@@ -23,7 +24,7 @@ use strowger_planning::erlang::Load;
 use strowger_statistics::rolling::{self, ActiveTalkStarts, RollingStats, Span, TenantQueue};
 
 use super::census::{Census, CountedAgent, committed_state};
-use super::{agent_activity, agent_name};
+use super::{agent_activity, agent_name, thresholds};
 use crate::limits;
 use crate::security::access_scope::{AccessScope, ScopedResource};
 use crate::view::count;
@@ -72,8 +73,8 @@ pub fn board(
     let seen: Vec<TenantQueue> = seen.collect();
     let agents = agents(state, by, census, &seen);
     let queues = seen.iter().map(|key| {
-        let queue = queue(state, by, key, &agents);
-        let waits_ms = oldest(state, key).map_or(0, |entered| by.now.since(entered));
+        let waits_ms = thresholds::longest_wait_ms(state, key, by.now);
+        let queue = queue(state, by, key, &agents, waits_ms);
         (danger(&queue, waits_ms), queue)
     });
     let mut queues: Vec<(Danger, api::BoardQueue)> = queues.collect();
@@ -288,6 +289,7 @@ fn queue(
     by: &BoardViewer<'_>,
     key: &TenantQueue,
     agents: &Agents,
+    waits_ms: u64,
 ) -> api::BoardQueue {
     let own = std::slice::from_ref(key);
     let service = |span| {
@@ -313,7 +315,21 @@ fn queue(
         sl_goal_permille: Some(percent.unwrap_or(core_limits::SL_PERCENT) * 10),
         missing_agents: None,
         needed_next_hour: None,
+        chats: count(state.conversations_waiting(key, Medium::Chat)),
+        chats_since_at: state.chats_waiting_since(key).map(TimeMs::rfc3339),
+        breaches: Vec::new(),
     };
+    let limit = spec.map(|spec| spec.thresholds).unwrap_or_default();
+    let reached = thresholds::breaches(
+        limit,
+        queue.all_waiting(),
+        waits_ms,
+        queue.half_hour.as_ref(),
+    );
+    queue.breaches = reached
+        .into_iter()
+        .map(|(name, _)| name.to_owned())
+        .collect();
     queue.missing_agents = missing_agents(&queue);
     queue
 }
@@ -351,16 +367,16 @@ type Danger = (
     String,
 );
 
-/// The place of a queue: nobody free for those who wait, then the longest wait against the target, then the number
+/// The place of a queue: a breach or no available agent, then the longest wait against the target, then the number
 /// of those who wait. `waits_ms` is the longest wait.
 fn danger(queue: &api::BoardQueue, waits_ms: u64) -> Danger {
     let target_ms = queue.sl_target_ms.unwrap_or(0).max(1_000);
     // Quarters of the target, so that queues that are much the same do not change places all the time.
     let lateness = waits_ms.saturating_mul(4) / target_ms;
     (
-        Reverse(queue.waiting > queue.ringing && queue.free == 0),
+        Reverse(!queue.breaches.is_empty() || (queue.waiting > queue.ringing && queue.free == 0)),
         Reverse(lateness),
-        Reverse(queue.waiting),
+        Reverse(queue.all_waiting()),
         Reverse(is_below_goal(queue)),
         queue.name.clone(),
     )
@@ -442,6 +458,12 @@ fn total(
         sl_goal_permille: shared(|one| one.sl_goal_permille),
         missing_agents: None,
         needed_next_hour: None,
+        chats: queues.iter().map(|one| one.chats).sum(),
+        chats_since_at: queues
+            .iter()
+            .filter_map(|one| one.chats_since_at.clone())
+            .min(),
+        breaches: Vec::new(),
     }
 }
 

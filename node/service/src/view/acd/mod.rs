@@ -5,6 +5,7 @@ pub(crate) mod agent_names;
 pub mod board;
 pub mod census;
 pub mod outages;
+pub(crate) mod thresholds;
 
 pub use self::agent_activity::is_outbound_call;
 

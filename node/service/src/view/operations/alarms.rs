@@ -577,7 +577,7 @@ fn rank(alarm: &str, severity: Severity) -> u8 {
             | code::PHONES_STRANDED,
             Severity::Critical,
         ) => 0,
-        (code::QUEUE_STARVED, _) => 1,
+        (code::QUEUE_STARVED | code::QUEUE_THRESHOLD, _) => 1,
         (code::AGENT_HELP, _) => 2,
         (code::VIP_WAITS, _) => 3,
         (
