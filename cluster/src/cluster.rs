@@ -366,6 +366,11 @@ impl Cluster {
         self.core.stats()
     }
 
+    /// The round-trip time to the slowest connected peer, as QUIC estimates it.
+    pub fn peer_rtt(&self) -> Option<Duration> {
+        self.core.transport.worst_rtt()
+    }
+
     /// The members as this node knows them.
     pub fn members(&self) -> Vec<Member> {
         self.core.members()

@@ -286,6 +286,17 @@ impl Transport {
         self.peer(node).state.lock().gone = None;
     }
 
+    /// The highest smoothed RTT of the live connections.
+    pub fn worst_rtt(&self) -> Option<Duration> {
+        let live: Vec<Connection> = self
+            .peers
+            .lock()
+            .values()
+            .filter_map(|peer| peer.live())
+            .collect();
+        live.iter().map(Connection::rtt).max()
+    }
+
     /// Closes the connections to removed nodes and tells them the reason.
     pub fn close_removed(&self, removed: impl Fn(NodeNumber) -> bool) {
         let live: Vec<(NodeNumber, Connection)> = self

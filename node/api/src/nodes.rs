@@ -119,7 +119,7 @@ pub struct Node {
     pub usage: NodeUsage,
 }
 
-/// A node's resource usage. Values are `null` if the node is unreachable or cannot measure them.
+/// A node's resource usage. Values are `null` or absent if the node is unreachable or cannot measure them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct NodeUsage {
@@ -133,6 +133,21 @@ pub struct NodeUsage {
     pub disk_bytes: Option<u64>,
     /// The size of that file system.
     pub disk_total_bytes: Option<u64>,
+    /// The share of all cores that all processes on the host used, over the same time as `cpu_permille`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host_cpu_permille: Option<u64>,
+    /// The host's one-minute load average, in thousandths.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub load_milli: Option<u64>,
+    /// Inbound RTP loss over about a minute; absent without audio or a recent request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rtp_loss_permille: Option<u64>,
+    /// Mean commit latency of this node's commands over the same time; absent without commands.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub commit_us: Option<u64>,
+    /// The smoothed round-trip time to the slowest connected peer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub peer_rtt_us: Option<u64>,
 }
 
 /// An invitation to join the cluster.

@@ -173,7 +173,7 @@ pub async fn status(
         applied: hash.map_or(figures.applied, |(index, _)| index),
         version: cluster.build().version.clone(),
         state_hash: hash.map(|(_, hash)| hash),
-        usage: crate::usage::measure(blobs.store().disk_space()),
+        usage: crate::usage::measure(blobs.store().disk_space(), &figures, cluster.peer_rtt()),
         scrubbed_at: cluster.scrubbed_ms().map(TimeMs),
         aside: cluster.fence_reason().is_some(),
         certificate_ends: certificates.https.as_deref().map(Certificate::expires_at),

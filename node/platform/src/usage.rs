@@ -1,59 +1,122 @@
-//! The CPU, memory and disk usage of this node, measured on request.
+//! This node's resource usage, RTP loss and latencies. Counters are sampled on request, so an unwatched node does no work.
 
+use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use nix::time::{ClockId, clock_gettime};
 use parking_lot::Mutex;
 use strowger_api::NodeUsage;
+use strowger_cluster::ClusterStats;
 
 use crate::disk::DiskSpace;
 
 /// CPU usage is averaged since the previous sample. A shorter window is too noisy.
 const WINDOW_MIN: Duration = Duration::from_secs(1);
+/// RTP reports and commits can be seconds apart, so they are averaged over this time.
+const WINDOW_SPARSE: Duration = Duration::from_secs(60);
 /// An average over a longer window says nothing about the present.
 const WINDOW_MAX: Duration = Duration::from_secs(120);
 
-#[derive(Clone, Copy)]
+/// The running totals of a numerator and its denominator.
+type Ratio = (u64, u64);
+
 struct Sample {
     at: Instant,
-    cpu_time: Duration,
-    permille: Option<u64>,
+    cpu_time: Option<Duration>,
+    /// Busy and total clock ticks.
+    host: Option<Ratio>,
+    /// Lost and expected packets.
+    rtp: Ratio,
+    /// Microseconds and commits.
+    commits: Ratio,
 }
 
-static LAST: Mutex<Option<Sample>> = Mutex::new(None);
+/// Newest first.
+static SAMPLES: Mutex<VecDeque<Sample>> = Mutex::new(VecDeque::new());
+static RTP: Mutex<Ratio> = Mutex::new((0, 0));
 
-/// Measures this process. `disk` is the file system of its data directory.
-pub fn measure(disk: Option<DiskSpace>) -> NodeUsage {
+/// Counts one reporting interval of a leg's inbound RTP.
+pub fn count_rtp(expected: u32, lost: u32) {
+    let mut totals = RTP.lock();
+    totals.0 += u64::from(lost);
+    totals.1 += u64::from(expected);
+}
+
+/// Measures this process and its host. `disk` is the file system of its data directory.
+pub fn measure(
+    disk: Option<DiskSpace>,
+    cluster: &ClusterStats,
+    peer_rtt: Option<Duration>,
+) -> NodeUsage {
+    let mut samples = SAMPLES.lock();
+    if samples
+        .front()
+        .is_none_or(|last| last.at.elapsed() >= WINDOW_MIN)
+    {
+        let sample = Sample {
+            at: Instant::now(),
+            cpu_time: clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID)
+                .ok()
+                .map(Duration::from),
+            host: std::fs::read_to_string("/proc/stat")
+                .ok()
+                .as_deref()
+                .and_then(host_ticks),
+            rtp: *RTP.lock(),
+            commits: (cluster.commits.sum_us, cluster.commits.classes.iter().sum()),
+        };
+        add_sample(&mut samples, sample);
+    }
+    let host = nix::sys::sysinfo::sysinfo().ok();
     NodeUsage {
-        cpu_permille: cpu_permille(),
         memory_bytes: resident_bytes(),
-        memory_total_bytes: nix::sys::sysinfo::sysinfo()
-            .ok()
-            .map(|host| host.ram_total()),
+        memory_total_bytes: host.map(|host| host.ram_total()),
+        load_milli: host.map(|host| (host.load_average().0 * 1_000.0) as u64),
         disk_bytes: disk.map(|room| room.size.saturating_sub(room.free)),
         disk_total_bytes: disk.map(|room| room.size),
+        peer_rtt_us: peer_rtt.and_then(|rtt| u64::try_from(rtt.as_micros()).ok()),
+        ..rates(&samples).unwrap_or_default()
     }
 }
 
-fn cpu_permille() -> Option<u64> {
-    let mut last = LAST.lock();
-    if let Some(recent) = last.filter(|last| last.at.elapsed() < WINDOW_MIN) {
-        return recent.permille;
-    }
-    let cpu_time = Duration::from(clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID).ok()?);
-    let (at, cores) = (Instant::now(), std::thread::available_parallelism().ok()?);
-    let permille = last.filter(|last| at - last.at <= WINDOW_MAX).map(|last| {
-        let busy = cpu_time
-            .saturating_sub(last.cpu_time)
-            .div_duration_f64(at - last.at);
-        (busy * 1_000.0 / cores.get() as f64).min(1_000.0) as u64
-    });
-    *last = Some(Sample {
-        at,
-        cpu_time,
-        permille,
-    });
-    permille
+fn add_sample(samples: &mut VecDeque<Sample>, new: Sample) {
+    samples.retain(|old| new.at - old.at <= WINDOW_MAX);
+    samples.truncate(samples.partition_point(|old| new.at - old.at < WINDOW_SPARSE) + 1);
+    samples.push_front(new);
+}
+
+fn rates(samples: &VecDeque<Sample>) -> Option<NodeUsage> {
+    let (now, previous, oldest) = (samples.front()?, samples.get(1)?, samples.back()?);
+    let rate = |now: Ratio, then: Ratio, scale: u64| {
+        (now.0.checked_sub(then.0)? * scale).checked_div(now.1.checked_sub(then.1)?)
+    };
+    Some(NodeUsage {
+        cpu_permille: cpu_permille(now, previous),
+        host_cpu_permille: now
+            .host
+            .zip(previous.host)
+            .and_then(|(now, then)| rate(now, then, 1_000)),
+        rtp_loss_permille: rate(now.rtp, oldest.rtp, 1_000),
+        commit_us: rate(now.commits, oldest.commits, 1),
+        ..NodeUsage::default()
+    })
+}
+
+fn cpu_permille(now: &Sample, then: &Sample) -> Option<u64> {
+    let cores = std::thread::available_parallelism().ok()?;
+    let busy = now
+        .cpu_time?
+        .saturating_sub(then.cpu_time?)
+        .div_duration_f64(now.at - then.at);
+    Some((busy * 1_000.0 / cores.get() as f64).min(1_000.0) as u64)
+}
+
+/// Parses `/proc/stat`: user, nice, system, idle, iowait, irq, softirq and steal. Guest time is part of user time.
+fn host_ticks(stat: &str) -> Option<Ratio> {
+    let fields = stat.strip_prefix("cpu ")?.split_whitespace().take(8);
+    let ticks: Vec<u64> = fields.map_while(|field| field.parse().ok()).collect();
+    let (total, idle): Ratio = (ticks.iter().sum(), ticks.get(3..5)?.iter().sum());
+    Some((total - idle, total))
 }
 
 fn resident_bytes() -> Option<u64> {
@@ -66,4 +129,44 @@ fn resident_bytes() -> Option<u64> {
         .parse::<u64>()
         .ok()?
         .checked_mul(1_024)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rates_are_recent_or_unknown() {
+        let (start, mut samples) = (Instant::now(), VecDeque::new());
+        for (second, rtp, expected) in [
+            (0, (0, 0), None),
+            (1, (0, 0), None),
+            (5, (10, 100), Some(100)),
+            (6, (10, 100), Some(100)),
+            (70, (10, 900), Some(0)),
+            (200, (500, 2_000), None),
+        ] {
+            let at = start + Duration::from_secs(second);
+            add_sample(
+                &mut samples,
+                Sample {
+                    at,
+                    cpu_time: None,
+                    host: None,
+                    rtp,
+                    commits: (0, 0),
+                },
+            );
+            let usage = rates(&samples).unwrap_or_default();
+            assert_eq!(
+                (usage.rtp_loss_permille, usage.commit_us),
+                (expected, None),
+                "{second}"
+            );
+        }
+        assert_eq!(
+            host_ticks("cpu  10 1 4 70 10 2 2 1 9 9\ncpu0 1"),
+            Some((20, 100))
+        );
+    }
 }

@@ -344,6 +344,7 @@ struct Counts {
 impl AudioQualityTracker {
     /// Counts five seconds of audio from a trunk, or else from a phone.
     fn count(&self, trunk: Option<TenantKey<TrunkName>>, leg: LegId, stretch: &QualityInterval) {
+        strowger_platform::usage::count_rtp(stretch.packets, stretch.lost);
         let score = stretch.mos();
         let mut counts = self.counts.lock();
         let kind = usize::from(trunk.is_some());
