@@ -9,14 +9,17 @@ use std::num::NonZeroU16;
 
 use serde::{Deserialize, Serialize};
 
+use crate::acd::agent_span::AgentSpanRow;
 use crate::acd::wait_reason::WaitReason;
 use crate::call::cdr::CdrRow;
 use crate::call::data::Variables;
 use crate::call::hangup_prompt::HangupPrompt;
 use crate::crm::CaseContent;
 use crate::ids::{AgentId, CallId, CampaignName, CustomerId, QueueName, RecordingId};
+use crate::ivr::flow::MenuVisit;
 use crate::number::E164;
 use crate::quality::{ReviewAction, ReviewRequest};
+use crate::statistics::tally::{StatsCounters, Subject};
 use crate::time::TimeMs;
 use crate::transcript::Utterance;
 
@@ -41,12 +44,18 @@ pub struct SyntheticDay {
     pub staffing: Vec<(AgentId, TimeMs, Option<u32>)>,
     /// The history is complete, so targets are checked again.
     pub is_last: bool,
-    /// Closed cases, with the times of opening and closing.
+    /// Closed cases, with the times of opening and closing. A call that ends at the closing is linked to the case.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub cases: Vec<(CaseContent, TimeMs, TimeMs)>,
     /// Finished campaign leads.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub leads: Vec<SyntheticLead>,
+    /// Agent states, with ids from log index 0 that rise with their end.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub states: Vec<AgentSpanRow>,
+    /// Statistics without CDRs: chats and pause reasons.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub tallies: Vec<(Subject, TimeMs, StatsCounters)>,
 }
 
 /// A call that never took place.
@@ -100,9 +109,12 @@ pub struct SyntheticDetails {
     pub was_missed: bool,
     /// What the caller was hearing at an abandon.
     pub hangup_prompt: Option<HangupPrompt>,
+    /// The IVR visit before the queue. If it lasts to the end of the call, the call is self-service.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub ivr: Option<MenuVisit>,
 }
 
-/// A finished lead. Its calls have no CDRs.
+/// A finished lead. An attempt's CDR is that of the day's call with its number and time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyntheticLead {
     /// The campaign.

@@ -156,6 +156,8 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("SyntheticCall.details", 3),
     ("SyntheticDay.cases", 3),
     ("SyntheticDay.leads", 3),
+    ("SyntheticDay.states", 3),
+    ("SyntheticDay.tallies", 3),
     ("Task.disputed", 3),
     ("Task.lead", 3),
     ("Task.refunds", 3),

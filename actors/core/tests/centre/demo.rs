@@ -35,6 +35,8 @@ fn synthetic_history_loads_once_and_only_into_the_demo() {
         is_last: true,
         cases: Vec::new(),
         leads: Vec::new(),
+        states: Vec::new(),
+        tallies: Vec::new(),
     }));
     for (domain, cdrs) in [("example.org", 0), (DOMAIN, 1)] {
         let mut world = World::with_site(Site {

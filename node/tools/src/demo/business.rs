@@ -131,13 +131,25 @@ impl<'c> Business<'c> {
     }
 
     /// The cases that were closed on the day that opens at `opens`.
-    pub(super) fn cases(&mut self, opens: TimeMs) -> Vec<(CaseContent, TimeMs, TimeMs)> {
+    pub(super) fn cases(
+        &mut self,
+        opens: TimeMs,
+        calls: &[SyntheticCall],
+    ) -> Vec<(CaseContent, TimeMs, TimeMs)> {
         let mut cases = Vec::new();
         for (kind, field, partner, due_h, slowest_h) in PARTNERS {
             if self.rng.random_bool(0.3) {
                 continue;
             }
-            let closed_at = opens.plus(self.rng.random_range(0..8 * HOUR_MS));
+            let after = opens.plus(self.rng.random_range(0..8 * HOUR_MS));
+            let closing = calls.iter().find(|call| {
+                call.at > after
+                    && call
+                        .details
+                        .as_ref()
+                        .is_some_and(|details| details.outcome.as_deref() == Some(kind))
+            });
+            let closed_at = closing.map_or(after, SyntheticCall::ended_at);
             let opened_at = closed_at.before(self.rng.random_range(4..slowest_h) * HOUR_MS);
             let product = self.pick(&PRODUCTS);
             let content = CaseContent {

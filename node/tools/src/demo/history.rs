@@ -18,6 +18,7 @@ use strowger_core::site::Site;
 use strowger_core::statistics::tally::QUARTER_MS;
 use strowger_core::time::TimeMs;
 
+use super::activity;
 use super::business::Business;
 use super::company::Company;
 use super::http::{DemoClient, DemoClientError};
@@ -35,15 +36,17 @@ const PROFILE: [u64; 10] = [7, 12, 18, 16, 10, 11, 15, 13, 8, 5];
 const WEEK: [u64; 7] = [120, 105, 100, 100, 90, 50, 40];
 /// The start of each eight-hour shift and of its lunch break, in quarters after 08:00.
 const SHIFTS: [(&str, u64, u64); 4] = [("d1", 0, 16), ("d2", 0, 18), ("d3", 8, 20), ("a1", 8, 22)];
-const WRAP_MS: u64 = 10_000;
+/// Agent states are generated for so many days, for the console's replay.
+const STATE_DAYS: i32 = 7;
+pub(super) const WRAP_MS: u64 = 10_000;
 const RETRIES: u32 = 5;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// An agent's day.
-struct Shift {
-    agent: &'static str,
-    work: Range<u64>,
-    lunch: Range<u64>,
+pub(super) struct Shift {
+    pub agent: &'static str,
+    pub work: Range<u64>,
+    pub lunch: Range<u64>,
 }
 
 /// Loads the history unless an earlier start has done so.
@@ -61,6 +64,7 @@ pub(super) async fn load(api: &DemoClient, site: &Site) -> Result<(), DemoClient
     let company = Company::generate();
     let mut business = Business::new(&company);
     let (callers, dialogue, mut number) = (company.numbers(), Dialogue::new(), NonZeroU16::MIN);
+    let mut span_id = 0;
     for offset in -DAYS..0 {
         let Some((opens, volume)) = opening(&now, offset) else {
             continue;
@@ -69,53 +73,102 @@ pub(super) async fn load(api: &DemoClient, site: &Site) -> Result<(), DemoClient
         let is_last = offset == -1;
         let mut shifts = shifts(opens);
         shifts.retain(|shift| !is_last || shift.agent != "a1");
-        let mut calls = arrivals(
+        let mut calls = queue_calls(
             &mut rng,
-            opens,
-            if is_last { 150 } else { volume },
+            offset,
+            (opens, if is_last { 150 } else { volume }),
             &callers,
+            &shifts,
         );
-        answer(&mut rng, &mut calls, &shifts);
-        for call in calls
-            .iter_mut()
-            .step_by(2)
-            .filter(|_| (-6..-1).contains(&offset))
-        {
-            (call.to, call.canary) = (
-                "4077".to_owned(),
-                Some(("ask-number".to_owned(), rng.random_bool(0.3))),
-            );
-        }
         if is_last {
             dialogue.record(&mut calls);
+        }
+        // Its own generator keeps the queue's calls and reviews independent of the other activity.
+        let mut other = StdRng::seed_from_u64(1_000 + u64::from(offset.unsigned_abs()));
+        calls.extend(activity::self_service(&mut other, &calls, &callers));
+        let mut leads = business.leads(TimeMs(opens));
+        for lead in &mut leads {
+            activity::dial(&mut other, site, &shifts, lead, &mut calls);
         }
         calls.sort_by_key(SyntheticCall::ended_at);
         for call in &mut calls {
             (call.number, number) = (number, number.saturating_add(1));
         }
         reviews::add(&mut rng, &mut calls);
-        for call in &mut calls {
+        for call in calls.iter_mut().filter(|call| call.details.is_none()) {
             business.describe(call);
+            if other.random_bool(0.3) {
+                activity::route_through_ivr(call);
+            }
         }
+        let replayed: &[Shift] = if offset >= -STATE_DAYS { &shifts } else { &[] };
         let day = SyntheticDay {
             queue: "main".into(),
             staffing: staffing(&shifts, &calls),
+            states: activity::states(site, replayed, &calls, &mut span_id),
+            tallies: activity::tallies(&mut other, &shifts),
+            cases: business.cases(TimeMs(opens), &calls),
             calls,
             is_last,
-            cases: business.cases(TimeMs(opens)),
-            leads: business.leads(TimeMs(opens)),
+            leads,
         };
         let body =
             json!({ "day": day, "audio": if is_last { dialogue.audio.as_str() } else { "" } });
         send(api, &body).await?;
     }
-    api.post::<Value>(
-        ops::shift_import::OPERATION.path,
-        &json!({ "shifts": roster(&now) }),
-        REQUEST_TIMEOUT,
-    )
-    .await
-    .map(drop)
+    load_lists(api, &now).await
+}
+
+/// Loads the shifts, a paused lead list, the DNC list and the blocklist. The numbers are fictitious.
+async fn load_lists(api: &DemoClient, now: &Zoned) -> Result<(), DemoClientError> {
+    let number = |index: u32| format!("+4930231252{index:02}");
+    let leads: Vec<Value> = (1..=20)
+        .map(|line| json!({ "line": line, "number": number(60 + line) }))
+        .collect();
+    let list = ops::list_import("warranty-offer", "autumn-buyers").to_string();
+    for (path, body) in [
+        (
+            ops::shift_import::OPERATION.path,
+            json!({ "shifts": roster(now) }),
+        ),
+        (
+            ops::dnc_add::OPERATION.path,
+            json!({ "numbers": [number(97), number(98)], "why": "Asked by letter" }),
+        ),
+        (
+            ops::blocklist_add::OPERATION.path,
+            json!({ "callers": [number(99)], "reason": "Robocalls" }),
+        ),
+        (
+            list.as_str(),
+            json!({ "rows": leads, "settings": { "paused": true } }),
+        ),
+    ] {
+        api.post::<Value>(path, &body, REQUEST_TIMEOUT).await?;
+    }
+    Ok(())
+}
+
+fn queue_calls(
+    rng: &mut StdRng,
+    offset: i32,
+    (opens, volume): (u64, u64),
+    callers: &[String],
+    shifts: &[Shift],
+) -> Vec<SyntheticCall> {
+    let mut calls = arrivals(rng, opens, volume, callers);
+    answer(rng, &mut calls, shifts);
+    for call in calls
+        .iter_mut()
+        .step_by(2)
+        .filter(|_| (-6..-1).contains(&offset))
+    {
+        (call.to, call.canary) = (
+            "4077".to_owned(),
+            Some(("ask-number".to_owned(), rng.random_bool(0.3))),
+        );
+    }
+    calls
 }
 
 /// Retries while the new cluster settles. A conflict means that an earlier attempt was committed.
@@ -179,24 +232,15 @@ fn arrivals(rng: &mut StdRng, opens: u64, volume: u64, callers: &[String]) -> Ve
             if rng.random_range(0..SLOTS * 100) >= rate * volume {
                 continue;
             }
+            let from = callers
+                .get(rng.random_range(0..callers.len().max(1)))
+                .cloned()
+                .unwrap_or_default();
+            let at = TimeMs(opens + slot * HOUR_MS / SLOTS + rng.random_range(0..HOUR_MS / SLOTS));
+            let call = activity::new_call(from, "4008", at, rng.random_range(10_000..400_000));
             calls.push(SyntheticCall {
-                number: NonZeroU16::MIN,
-                from: callers
-                    .get(rng.random_range(0..callers.len().max(1)))
-                    .cloned()
-                    .unwrap_or_default(),
-                to: "4008".to_owned(),
-                at: TimeMs(opens + slot * HOUR_MS / SLOTS + rng.random_range(0..HOUR_MS / SLOTS)),
-                wait_ms: rng.random_range(10_000..400_000),
-                agent: None,
-                talk_ms: 0,
-                is_satisfied: None,
                 is_repeat: rng.random_bool(0.15),
-                canary: None,
-                training: None,
-                transcript: Vec::new(),
-                review: None,
-                details: None,
+                ..call
             });
         }
     }

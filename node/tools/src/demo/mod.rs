@@ -19,6 +19,7 @@
 //! | `chat` | the same agents in web chat |
 //! | `screen` | what is printed, and the console |
 
+mod activity;
 mod business;
 mod chat;
 mod clerk;
@@ -56,6 +57,12 @@ use traffic::Traffic;
 const WATCH: Duration = Duration::from_millis(500);
 /// After this, the history finishes loading in the background.
 const HISTORY_WAIT: Duration = Duration::from_secs(2);
+/// The web pages that the demo lists at its start.
+const PAGES: [(&str, &str); 3] = [
+    ("reports", "/reports?period=30d"),
+    ("wallboard", "/wall"),
+    ("desktop", "/agent"),
+];
 
 /// The options of `strowgerd demo`.
 #[derive(Clone, Debug, clap::Args)]
@@ -176,10 +183,9 @@ async fn play(
     screen::print_note(&files_text(folder));
     if let Some(history) = history {
         screen::print_note(history);
-        screen::print_note(&format!(
-            "reports      {}/reports?period=30d",
-            exchange.first_api().url()
-        ));
+        for (name, path) in PAGES {
+            screen::print_note(&format!("{name:<12} {}{path}", exchange.first_api().url()));
+        }
     }
     for chat in site
         .read

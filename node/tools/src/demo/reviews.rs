@@ -99,7 +99,7 @@ pub(super) fn add(rng: &mut StdRng, calls: &mut [SyntheticCall]) {
     let mut recorded = 0;
     for call in calls
         .iter_mut()
-        .filter(|call| call.agent.is_some() && call.canary.is_none())
+        .filter(|call| call.agent.is_some() && call.canary.is_none() && call.details.is_none())
     {
         let sampling = Origin::Sampling("weekly".to_owned());
         let (mut contact, mut markers) = (Contact::Call(call.call_id()), Vec::new());

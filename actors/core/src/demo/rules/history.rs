@@ -1,5 +1,7 @@
 //! Stores synthetic calls with their statistics, recordings and reviews. They reach no timeline or external CRM.
 
+use std::collections::BTreeMap;
+
 use crate::call::cdr::{CdrRow, read_cdr};
 use crate::call::hangup_prompt::HangupPrompt;
 use crate::call::{Cause, Disposition};
@@ -7,6 +9,7 @@ use crate::crm::Direction;
 use crate::demo::{DOMAIN, SyntheticCall, SyntheticDay};
 use crate::desktop::notes::WrapUpSummary;
 use crate::ids::{CdrId, NodeId, QueueName};
+use crate::outbound::task::CallTask;
 use crate::ports::{Rows, Table};
 use crate::quality::ReviewChange;
 use crate::recording::RecordingRow;
@@ -14,7 +17,7 @@ use crate::site::{QueueSpec, Site};
 use crate::state::State;
 use crate::state::command::{Rejection, Reply};
 use crate::statistics::counted::CountedFact;
-use crate::statistics::tally::{Fact, QUARTER_MS, Subject};
+use crate::statistics::tally::{Fact, QUARTER_MS, Subject, quarter_of};
 use crate::targets::canary::CanaryMark;
 use crate::training::{Training, TrainingRow};
 use crate::transcript::TranscriptRow;
@@ -45,30 +48,23 @@ impl State {
         {
             return Reply::Refused(Rejection::NotFound(format!("campaign {}", lead.campaign)));
         }
+        self.load_synthetic_statistics(site, &day);
         for case in day.cases {
-            self.load_synthetic_case(rows, (&site.tenant, &day.queue), case);
+            self.load_synthetic_case(rows, (&site.tenant, &day.queue), case, &day.calls);
         }
+        let mut dials = BTreeMap::new();
         for lead in day.leads {
-            self.load_synthetic_lead(rows, &site.tenant, lead);
-        }
-        for (agent, at, busy_ms) in day.staffing {
-            let busy = u64::from(busy_ms.unwrap_or(0)).min(QUARTER_MS);
-            for (ms, busy) in [(busy, true), (QUARTER_MS - busy, false)] {
-                let fact = Fact::Staffed {
-                    ms,
-                    paused: busy_ms.is_none(),
-                    busy,
-                };
-                self.count_in_interval(
-                    (site.tenant.clone(), Subject::Agent(agent.clone())),
-                    at,
-                    fact,
-                );
-            }
+            dials.extend(self.load_synthetic_lead(rows, &site.tenant, lead, &day.calls));
         }
         for call in day.calls {
             if call.training.is_none() {
-                self.load_synthetic_cdr(rows, site, (&day.queue, spec), &call);
+                self.load_synthetic_cdr(
+                    rows,
+                    site,
+                    (&day.queue, spec),
+                    &call,
+                    dials.remove(&call.call_id()),
+                );
             }
             self.load_synthetic_recording(rows, site, &day.queue, &call);
             self.load_synthetic_review(rows, call);
@@ -79,19 +75,76 @@ impl State {
         Reply::Done
     }
 
+    fn load_synthetic_statistics(&mut self, site: &Site, day: &SyntheticDay) {
+        for (agent, at, busy_ms) in &day.staffing {
+            let busy = u64::from(busy_ms.unwrap_or(0)).min(QUARTER_MS);
+            for (ms, busy) in [(busy, true), (QUARTER_MS - busy, false)] {
+                let fact = Fact::Staffed {
+                    ms,
+                    paused: busy_ms.is_none(),
+                    busy,
+                };
+                self.count_in_interval(
+                    (site.tenant.clone(), Subject::Agent(agent.clone())),
+                    *at,
+                    fact,
+                );
+            }
+        }
+        for (subject, at, tally) in &day.tallies {
+            let subject = (site.tenant.clone(), subject.clone());
+            self.figure_row(&subject);
+            self.intervals
+                .tallies
+                .entry((subject, quarter_of(*at)))
+                .or_default()
+                .add(tally);
+        }
+        // A higher id could overwrite a real span.
+        let states = day
+            .states
+            .iter()
+            .filter(|span| span.id <= u64::from(u16::MAX));
+        self.batch.agent_spans.extend(states.cloned());
+    }
+
+    fn count_synthetic_facts(&mut self, cdr: &CdrRow) {
+        for one in &cdr.counted {
+            let agent = one.agent.iter().cloned().map(Subject::Agent);
+            for subject in agent.chain(one.queue.clone().map(Subject::Queue)) {
+                self.count_in_interval((cdr.tenant.clone(), subject), one.at, one.fact);
+            }
+            if let (Fact::Ivr { .. }, Some(visit)) = (one.fact, cdr.menus.first()) {
+                let subject = (cdr.tenant.clone(), Subject::Ivr(visit.script.to_string()));
+                // Lists find their subjects by these rows.
+                self.figure_row(&subject);
+                self.count_in_interval(subject, one.at, one.fact);
+            }
+        }
+    }
+
     fn load_synthetic_cdr(
         &mut self,
         rows: &mut dyn Rows,
         site: &Site,
         (queue, spec): (&QueueName, &QueueSpec),
         call: &SyntheticCall,
+        task: Option<CallTask>,
     ) {
+        let ivr = call
+            .details
+            .as_ref()
+            .and_then(|details| details.ivr.as_ref());
         let mut cdr = abandoned_cdr(site, call);
         cdr.canaries.extend(self.synthetic_mark(site, call));
         if matches!(call.canary, Some((_, true)))
             && cdr.canaries.iter().any(|mark| mark.is_candidate)
         {
             cdr.started_at = cdr.ended_at.before(8_000);
+        } else if let Some(task) = task {
+            call.make_outbound(&mut cdr, queue, task);
+        } else if ivr.is_some_and(|visit| visit.to == Some(cdr.ended_at)) {
+            (cdr.disposition, cdr.cause) = (Disposition::SelfService, Cause::NORMAL);
         } else {
             (cdr.queue, cdr.queued_at, cdr.counted) =
                 (Some(queue.clone()), Some(call.at), facts(queue, spec, call));
@@ -115,17 +168,7 @@ impl State {
             details.add_to(&mut cdr);
             self.count_outcome(&cdr, &[]);
         }
-        for one in &cdr.counted {
-            for subject in one
-                .agent
-                .iter()
-                .cloned()
-                .map(Subject::Agent)
-                .chain([Subject::Queue(queue.clone())])
-            {
-                self.count_in_interval((site.tenant.clone(), subject), one.at, one.fact);
-            }
-        }
+        self.count_synthetic_facts(&cdr);
         self.count_for_canaries(&mut cdr);
         let (key, mut writer) = (cdr.id.0.to_be_bytes(), self.writer(rows));
         writer.put(Table::Cdr, &key, &cdr);

@@ -176,7 +176,7 @@ impl State {
     }
 
     /// The live figures of a subject, to be changed.
-    fn figure_row(&mut self, subject: &TenantKey<Subject>) -> &mut StatsRow {
+    pub(crate) fn figure_row(&mut self, subject: &TenantKey<Subject>) -> &mut StatsRow {
         let new = || StatsRow::new(subject.0.clone(), subject.1.clone());
         self.figures.get_or_insert_with(subject, new)
     }

@@ -179,6 +179,8 @@ fn the_funnel_accounts_for_every_lead() {
         is_last: false,
         cases: Vec::new(),
         leads: leads.into(),
+        states: Vec::new(),
+        tallies: Vec::new(),
     })));
     for (at, customer) in [(47, "ann"), (48, "ben")] {
         centre.skip_to(at);

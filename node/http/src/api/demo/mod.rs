@@ -21,7 +21,7 @@ routes! {
     demo_history => load as unchecked,
 }
 
-/// Calls, staffing intervals, cases and leads of one commit, which call control waits for.
+/// The rows of one commit, which call control waits for.
 const ROWS_MAX: usize = 2_000;
 /// Recordings of one request, each of which stores the audio.
 const RECORDINGS_MAX: usize = 8;
@@ -44,7 +44,13 @@ pub async fn load(
         .filter_map(SyntheticCall::recording_id)
         .collect();
     let (calls, is_last) = (day.calls.len(), day.is_last);
-    let fits = calls + day.staffing.len() + day.cases.len() + day.leads.len() <= ROWS_MAX
+    let fits = calls
+        + day.staffing.len()
+        + day.cases.len()
+        + day.leads.len()
+        + day.states.len()
+        + day.tallies.len()
+        <= ROWS_MAX
         && recordings.len() <= RECORDINGS_MAX;
     let audio = STANDARD
         .decode(audio)
