@@ -11,6 +11,9 @@ import { clock, say, sayAll, timeOfDay, useZone } from './say.js';
 const LOOK_MS = 1000;
 const LEARN_MS = 10_000; // How often it is asked which nodes there are.
 const STALE_MS = 3000;
+const PAGE_MS = 8000;
+/** The rows that keep rotating, however many queues are in trouble. */
+const ROTATING_ROWS = 3;
 
 const wishes = new URLSearchParams(location.search);
 const goalWished = 10 * Number(wishes.get('goal'));
@@ -24,12 +27,15 @@ let heardAt = Date.now();
 let ahead = 0;
 /** The queues that were in danger at the last look. */
 let endangered = [];
+let page = 0;
+let turnedAt = performance.now();
 
 /** Never rounded up: 79.9 is not 80. */
 const percent = (permille) => (permille === null ? '–' : `${Math.floor(permille / 10)}%`);
 
 /** How a queue stands: 2 for danger, 1 if the goal is missed, 0 if all is well. */
 function danger(queue, longest) {
+  if (queue.breaches?.length) return 2;
   const level = queue.half_hour?.sl_permille ?? null;
   const goal = goalWished || queue.sl_goal_permille;
   // Those for whom a phone rings have somebody.
@@ -70,12 +76,19 @@ function channelRows({ channels = [] }) {
   return shown.map((one) => ({ ...one, name: `${one.queue} · ${titles[one.channel]}` }));
 }
 
+/** The longest of the waits that began at these times; 0 without any. */
+const waited = (now, ...times) => Math.max(0, ...times.filter(Boolean).map((time) => now - Date.parse(time)));
+
+const withChats = (calls, chats) => [String(calls + chats), ...(chats ? [el('small', {}, ` ${say('wall_chats', { chats })}`)] : [])];
+
+/** Long names usually differ at the end, so the middle goes. */
+const shorten = (name) => (name.length > 27 ? `${name.slice(0, 10)}…${name.slice(-16)}` : name);
+
 function row(queue, now) {
-  const longest = queue.waiting_since_at ? now - Date.parse(queue.waiting_since_at) : 0;
-  const state = danger(queue, longest);
+  const longest = waited(now, queue.waiting_since_at, queue.chats_since_at);
+  const state = danger(queue, waited(now, queue.waiting_since_at));
   const cells = [
-    queue.waiting,
-    queue.waiting ? clock(longest) : '–',
+    queue.waiting || queue.chats ? clock(longest) : '–',
     queue.free ?? '–',
     percent(queue.half_hour?.sl_permille ?? null),
     percent(queue.today?.sl_permille ?? null),
@@ -84,10 +97,57 @@ function row(queue, now) {
     queue.today?.abandoned ?? '–',
   ];
   // The mark says in black and white what the colour says.
-  const name = `${'!'.repeat(state)} ${queue.name}`.trim();
-  const line = el('tr', { class: ['', 'late', 'danger'][state] }, el('th', { scope: 'row' }, name));
-  line.append(...cells.map((cell) => el('td', {}, String(cell))));
-  return { line, state, waiting: queue.waiting, name: queue.name };
+  const name = `${'!'.repeat(state)} ${shorten(queue.name)}`.trim();
+  const line = el('tr', { class: ['', 'late', 'danger'][state] }, el('th', { scope: 'row', class: name.length > 16 ? 'long' : '' }, name));
+  line.append(el('td', {}, ...withChats(queue.waiting, queue.chats ?? 0)), ...cells.map((cell) => el('td', {}, String(cell))));
+  // Relative to the threshold, so that an hour-old e-mail does not outrank a caller.
+  const lateness = queue.channel && !queue.sl_target_ms ? 0 : longest / (queue.sl_target_ms || 1);
+  return { line, state, lateness, level: queue.half_hour?.sl_permille ?? 1000, name: queue.name };
+}
+
+/** The 30-minute service level. For a selection of queues, it is their mean by offered calls. */
+function serviceLevel(shown, total) {
+  if (!wanted) return total.half_hour?.sl_permille ?? null;
+  const known = shown.map((queue) => queue.half_hour).filter((recent) => recent && recent.sl_permille !== null);
+  const offered = known.reduce((sum, recent) => sum + recent.offered, 0);
+  return offered ? known.reduce((sum, recent) => sum + recent.offered * recent.sl_permille, 0) / offered : null;
+}
+
+const tile = (name, tone, ...value) => el('div', { class: tone }, el('dt', {}, name), el('dd', {}, ...value));
+
+/** The large tiles, which count calls and web chats. */
+function headline(shown, total, now) {
+  const [calls, chats] = ['waiting', 'chats'].map((field) => shown.reduce((sum, queue) => sum + (queue[field] ?? 0), 0));
+  const longest = waited(now, ...shown.flatMap((queue) => [queue.waiting_since_at, queue.chats_since_at]));
+  const level = serviceLevel(shown, total);
+  const goal = goalWished || Math.min(...shown.map((queue) => queue.sl_goal_permille));
+  const tone = (threshold, isLate) => {
+    if (shown.some((queue) => queue.breaches?.includes(threshold))) return 'danger';
+    return isLate ? 'late' : '';
+  };
+  const isStarved = shown.some((queue) => queue.waiting > queue.ringing && !queue.free);
+  const isOverdue = shown.some((queue) => waited(now, queue.waiting_since_at) > queue.sl_target_ms);
+  return [
+    tile(say('wall_waiting'), tone('waiting', isStarved), ...withChats(calls, chats)),
+    tile(say('wall_longest'), tone('wait', isOverdue), calls + chats ? clock(longest) : '–'),
+    tile(say('wall_recent'), level !== null && level < goal ? 'late' : '', percent(level)),
+  ];
+}
+
+/** Shows the rows that fit at the minimum font size. Those in trouble stay, and the rest rotate below them. */
+function showPage(rows) {
+  const [area, body] = [byId('rows'), byId('queues')];
+  const height = area.clientHeight - area.querySelector('thead').offsetHeight - 2;
+  const room = Math.max(ROTATING_ROWS, Math.floor(height / Math.max(28, 0.046 * innerHeight)));
+  const pinned = Math.min(rows.filter(({ state, lateness }) => state || lateness).length, room - ROTATING_ROWS);
+  const size = room - pinned;
+  const pages = Math.max(1, Math.ceil((rows.length - pinned) / size));
+  if (performance.now() - turnedAt >= PAGE_MS) [page, turnedAt] = [page + 1, performance.now()];
+  if (page >= pages) page = 0;
+  const visible = [...rows.slice(0, pinned), ...rows.slice(pinned + page * size).slice(0, size)];
+  body.style.setProperty('--row', `${Math.max(28, Math.floor(height / Math.min(room, Math.max(3, rows.length))))}px`);
+  body.replaceChildren(...visible.map(({ line }) => line));
+  byId('page').textContent = pages > 1 ? say('wall_page', { page: page + 1, pages, marked: rows.filter(({ state }) => state).length }) : '';
 }
 
 /** Totals of the shown queues. Agents serve several queues, so their states cover the token's whole scope. */
@@ -104,7 +164,7 @@ function totals(shown, { total, agents }) {
     [say('wall_busy'), total.busy],
     [say('wall_paused'), total.paused],
   ];
-  return tiles.map(([name, value]) => el('div', {}, el('dt', {}, name), el('dd', {}, String(value))));
+  return tiles.map(([name, value]) => tile(name, '', String(value)));
 }
 
 function draw(board) {
@@ -114,12 +174,12 @@ function draw(board) {
   const now = Date.parse(at);
   ahead = now - Date.now();
   const rows = [...shown, ...channelRows(board)].map((queue) => row(queue, now));
-  rows.sort((a, b) => b.state - a.state || b.waiting - a.waiting);
+  rows.sort((a, b) => b.state - a.state || b.lateness - a.lateness || a.level - b.level ||
+    a.name.localeCompare(b.name, undefined, { numeric: true }));
+  byId('headline').replaceChildren(...headline(shown, board.total, now));
   byId('totals').replaceChildren(...totals(shown, board));
-  byId('queues').replaceChildren(...rows.map(({ line }) => line));
+  showPage(rows);
   ring(rows.filter(({ state }) => state === 2).map(({ name }) => name));
-  // The letters are as large as the number of queues allows.
-  document.documentElement.style.setProperty('--rows', String(Math.max(1, rows.length)));
 }
 
 function tick() {
