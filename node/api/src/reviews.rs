@@ -225,6 +225,8 @@ pub struct NewReviewReply {
 pub struct QualityScores {
     /// The group; empty for scores without a queue, team or client.
     pub name: String,
+    /// The agent's display name, if grouped by agent.
+    pub agent_name: Option<String>,
     /// Reviews scored.
     pub reviews: u64,
     /// Their mean score.

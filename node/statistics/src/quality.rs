@@ -52,6 +52,7 @@ pub fn totals_by_group(
     }
     let totals = sums.into_iter().map(|(name, sum)| QualityScores {
         name,
+        agent_name: None,
         reviews: sum.reviews,
         score_permille: sum.mean(),
         passed_permille: sum.pass_rate(),

@@ -77,7 +77,7 @@ impl Report<'_> {
         agents.retain(|one| one.offers + one.answered + one.talk_ms > 0);
         let rows = agents.iter().map(|one| {
             vec![
-                Cell::new(owner(&one.name)),
+                self.agent_label(owner(&one.name)),
                 self.channel_title(one),
                 Cell::new(one.answered),
                 Cell::new(one.missed),

@@ -36,11 +36,11 @@ impl Report<'_> {
             groups.retain(|group| by != ScoresBy::Agent || self.has_agent(&group.name));
             let lines = groups.iter().map(|group| {
                 vec![
-                    Cell::new(if group.name.is_empty() {
-                        NONE
-                    } else {
-                        group.name.as_str()
-                    }),
+                    match group.name.as_str() {
+                        "" => Cell::new(NONE),
+                        id if by == ScoresBy::Agent => self.agent_label(id),
+                        name => Cell::new(name),
+                    },
                     Cell::link(group.reviews, self.reviews_link(by, &group.name)),
                     percent(group.score_permille),
                     percent(group.passed_permille),

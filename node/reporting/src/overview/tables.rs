@@ -93,7 +93,7 @@ impl Report<'_> {
         ];
         let mut agents = self.totals(StatsGrouping::Agent, |id| self.has_agent(id))?;
         agents.retain(|one| one.staffed_ms + one.answered + one.outbound > 0);
-        agents.sort_by_cached_key(|one| self.agent_label(one).text);
+        agents.sort_by_cached_key(|one| self.agent_label(&one.name).text);
         let rows = agents.iter().map(|one| {
             let calls = |count, name| {
                 self.calls(
@@ -103,7 +103,7 @@ impl Report<'_> {
                 )
             };
             vec![
-                self.agent_label(one),
+                self.agent_label(&one.name),
                 calls(one.answered, "answered"),
                 calls(one.missed, "missed"),
                 calls(one.transfers, "transfers"),
@@ -132,8 +132,7 @@ impl Report<'_> {
         Ok(section)
     }
 
-    fn agent_label(&self, agent: &CallStats) -> Cell {
-        let id = agent.name.as_str();
+    pub(super) fn agent_label(&self, id: &str) -> Cell {
         let name = agent_name(&self.site, &AgentId::from(id));
         name.map_or_else(|| Cell::new(id), |name| Cell::new(format!("{name} ({id})")))
     }
@@ -151,7 +150,7 @@ impl Report<'_> {
             .iter()
             .filter(|one| !one.pauses.is_empty())
             .map(|one| {
-                let mut row = vec![self.agent_label(one)];
+                let mut row = vec![self.agent_label(&one.name)];
                 row.extend(reasons.iter().map(|reason| {
                     let pause = one.pauses.iter().find(|pause| pause.reason == *reason);
                     duration(pause.map(|pause| pause.paused_ms))

@@ -39,6 +39,7 @@ impl Report<'_> {
                 Cell::new(self.goal_label(goal)),
             ];
             row.extend(self.result_cells(name, goal, &whole));
+            row.push(Cell::new(goal.days));
             row.push(Cell::new(format!("{} / {count}", count - judged.len())));
             summary.push(row);
             for day in &judged {
@@ -65,6 +66,7 @@ impl Report<'_> {
             result,
             sample,
             misses,
+            t("Window (days)", "考核窗口（天）"),
             t("Days met", "达标天数"),
         ];
         let mut section = Section::from_table(
@@ -72,7 +74,10 @@ impl Report<'_> {
                 text_columns: 3,
                 ..Table::new(t("Targets", "目标"), &heads, summary)
             },
-            "",
+            t(
+                "The result covers this report's period. Each day is judged over the window that ends with it.",
+                "结果按本报表周期计算；每天是否达标，按截至当天的考核窗口判定。",
+            ),
         )?;
         let heads = [
             target,

@@ -26,7 +26,7 @@ impl Report<'_> {
         ];
         let rows = totals(&calls).into_iter().map(|line| {
             vec![
-                Cell::new(line.agent),
+                self.agent_label(line.agent.as_str()),
                 Cell::new(line.calls),
                 Cell::new(line.missed),
                 duration(Some(line.duration_ms)),

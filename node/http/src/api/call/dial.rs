@@ -2,10 +2,12 @@
 
 use axum::Json;
 use strowger_api::CommandOutcome;
-use strowger_core::call::Caller;
 use strowger_core::call::data::Variables;
+use strowger_core::call::{Caller, Cause};
 use strowger_core::ids::{Extension, TenantId};
+use strowger_core::pbx::dial_plan::{Destination, route};
 use strowger_core::security::access::Role;
+use strowger_core::site::Site;
 use strowger_core::state::command::{Command, Dial, Reply};
 use strowger_dialplan::directory::called_e164;
 use strowger_platform::fault::code;
@@ -69,8 +71,8 @@ pub async fn dial(
     let from = Caller::from_extension(extension.clone());
     let wish = Dial {
         extension,
-        called: site.and_then(|site| called_e164(&site, &from, &to)),
-        to,
+        called: site.as_ref().and_then(|site| called_e164(site, &from, &to)),
+        to: to.clone(),
         auto_answer,
         plays: None,
         says: None,
@@ -81,7 +83,8 @@ pub async fn dial(
         tenant,
         wish,
     };
-    match reader.commit(&command).await? {
+    let reply = reader.commit(&command).await;
+    match reply.map_err(|error| explain_refusal(error, site.as_deref(), &from, &to))? {
         Reply::Call { call, .. } => Ok(Json(CommandOutcome {
             id,
             outcome: "done".to_owned(),
@@ -91,4 +94,22 @@ pub async fn dial(
         })),
         other => Err(unexpected_reply(&other)),
     }
+}
+
+/// Adds the dial plan's reason, which the state machine's sealed text lacks. The desktop translates these phrases.
+fn explain_refusal(mut error: ApiError, site: Option<&Site>, from: &Caller, to: &str) -> ApiError {
+    let site = site.filter(|_| error.0.what.contains(" cannot call "));
+    let (why, next) = match site.map(|site| route(site, |_| true, from, to)) {
+        Some(Destination::Refused(Cause::FORBIDDEN)) => {
+            ("the number is barred", "ask an administrator to permit it")
+        }
+        Some(Destination::Refused(_)) => (
+            "no extension or route matches",
+            "check the number and its prefix",
+        ),
+        _ => return error,
+    };
+    error.0.what.push_str(&format!(": {why}"));
+    next.clone_into(&mut error.0.next);
+    error
 }

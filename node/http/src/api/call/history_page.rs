@@ -3,9 +3,11 @@
 //! It renders `GET /v1/cdrs/page`, so filters and scope are the API's. Masking only sees JSON responses, and
 //! is therefore applied here.
 
+mod detail;
+
 use std::collections::BTreeMap;
 
-use axum::extract::Query;
+use axum::extract::{Path, Query};
 use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
 use jiff::tz::TimeZone;
@@ -29,7 +31,7 @@ type Parameters = BTreeMap<String, String>;
 
 const PATH: &str = ops::call_history_page::OPERATION.path;
 /// Parameters that the subtitle does not repeat.
-const UNLISTED: [&str; 5] = ["search", "from", "to", "language", "before"];
+const UNLISTED: [&str; 6] = ["call", "search", "from", "to", "language", "before"];
 
 /// Labels of the API's dispositions, filters and statistics.
 #[rustfmt::skip]
@@ -43,6 +45,8 @@ const LABELS: &[(&str, &str, &str)] = &[
     ("queue", "Queue", "技能组"), ("agent", "Agent", "坐席"), ("client", "Client", "委托方"), ("trunk", "Trunk", "中继"),
     ("outcome", "Outcome", "服务小结"), ("campaign", "Campaign", "外呼活动"), ("segment", "Segment", "客户细分"),
     ("product", "Product", "产品"), ("ivr", "IVR", "IVR"), ("target", "Missed target", "未达标"), ("canary", "Canary", "灰度发布"),
+    ("ring", "Ringing", "振铃"), ("talk", "Talk", "通话"), ("hold", "Hold", "保持"), ("park", "Parked", "驻留"),
+    ("consult", "Consult", "咨询"), ("conference", "Conference", "会议"), ("menu", "IVR", "IVR"),
 ];
 
 fn label(word: &str, language: Language) -> &str {
@@ -88,26 +92,17 @@ pub async fn page(reader: Reader, uri: Uri, headers: HeaderMap) -> Result<Respon
     let calls: Vec<Cdr> = masked
         .and_then(|json| serde_json::from_str(&json))
         .map_err(|error| internal_error(&error))?;
-    let heads = [
-        t("Started", "开始时间"),
-        t("From", "主叫"),
-        t("To", "被叫"),
-        t("Customer", "客户"),
-        t("Queue", "技能组"),
-        t("Agent", "坐席"),
-        t("Result", "结果"),
-        t("Outcome", "服务小结"),
-        t("Wait", "等待"),
-        t("Talk", "通话"),
-        t("Recording", "录音"),
-    ];
+    if let Some(call) = calls.first().filter(|_| query.contains_key("call")) {
+        detail::fill(&mut document, &reader, call, language);
+        return respond(document, None).await;
+    }
     let more = if next.is_some() { "+" } else { "" };
     let title = format!("{} ({}{more})", t("Calls", "通话"), calls.len());
     let rows = calls.iter().map(|call| row(&reader, call, &zone, language));
     document.sections.push(Section {
         tables: vec![Table {
             text_columns: 8,
-            ..Table::new(&title, &heads, rows)
+            ..Table::new(&title, &heads(language), rows)
         }],
         title,
         note: t(
@@ -122,6 +117,23 @@ pub async fn page(reader: Reader, uri: Uri, headers: HeaderMap) -> Result<Respon
         .footer
         .extend(older.map(|href| Cell::link(t("Older calls", "更早的通话"), Some(href))));
     respond(document, None).await
+}
+
+fn heads(language: Language) -> [&'static str; 11] {
+    let t = translator(language);
+    [
+        t("Started", "开始时间"),
+        t("From", "主叫"),
+        t("To", "被叫"),
+        t("Customer", "客户"),
+        t("Queue", "技能组"),
+        t("Agent", "坐席"),
+        t("Result", "结果"),
+        t("Outcome", "服务小结"),
+        t("Wait", "等待"),
+        t("Talk", "通话"),
+        t("Recording", "录音"),
+    ]
 }
 
 fn parse<T: serde::de::DeserializeOwned>(uri: &Uri) -> Result<Query<T>, ApiError> {
@@ -143,6 +155,12 @@ async fn search(
     reader: &Reader,
     query: &Parameters,
 ) -> Result<(Vec<Cdr>, Option<String>), ApiError> {
+    if let Some(id) = query.get("call") {
+        return Ok((
+            vec![cdrs::show(reader.clone(), Path(id.clone())).await?.0],
+            None,
+        ));
+    }
     let (mut calls, mut next) = (Vec::new(), query.get("before").cloned());
     for _ in 0..limits::HISTORY_SCANS_MAX {
         let last = (limits::PAGE_DEFAULT - calls.len()).to_string();
@@ -226,16 +244,15 @@ fn row(reader: &Reader, call: &Cdr, zone: &TimeZone, language: Language) -> Vec<
     let agents = answers()
         .filter_map(|one| one.agent.clone())
         .chain(call.agent.clone());
-    let may_review = reader.is_reviewer()
-        && call.agent.is_some()
-        && reader
-            .site()
-            .is_ok_and(|site| !site.quality.scorecards.is_empty());
+    let detail = url(
+        PATH,
+        [
+            ("call", call.call.as_str()),
+            ("language", language.as_str()),
+        ],
+    );
     vec![
-        Cell::link(
-            started,
-            may_review.then(|| format!("/review?add={}", call.call)),
-        ),
+        Cell::link(started, Some(detail)),
         Cell::new(&call.from),
         Cell::new(&call.to),
         text(call.name.as_deref()),

@@ -13,6 +13,7 @@ use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 use strowger_service::security::access_scope::AccessScope;
 use strowger_service::view;
+use strowger_service::view::acd::agent_name;
 use strowger_statistics::quality::totals_by_group;
 use strowger_statistics::{StatsGrouping, period};
 
@@ -149,7 +150,14 @@ pub async fn quality_scores(
                 &row.scorecard,
             )
         });
-        totals_by_group(selected, grouping.by, &site, &zone)
+        let mut groups = totals_by_group(selected, grouping.by, &site, &zone);
+        for group in groups
+            .iter_mut()
+            .filter(|_| grouping.by == api::ops::ScoresBy::Agent)
+        {
+            group.agent_name = agent_name(&site, &group.name.as_str().into());
+        }
+        groups
     });
     groups.await.map(Json)
 }

@@ -100,7 +100,15 @@ export function warn(text) {
 /** @param {unknown} error @returns {string} */
 export function describe(error) {
   if (error instanceof Silent) return say(error.mayBeDone ? 'maybe_done' : 'not_done');
-  return say('failed', { why: error instanceof Error ? error.message : error });
+  const why = error instanceof Error ? error.message : String(error);
+  const dialErrors = [
+    ['no extension or route matches', say('dial_unknown')],
+    ['the number is barred', say('dial_barred')],
+    ['no phone is registered at extension', say('dial_no_phone')],
+    ['limit of concurrent calls', say('dial_limit')],
+    ['emergency number or', say('dial_at_phone')],
+  ];
+  return dialErrors.find(([phrase]) => why.includes(phrase))?.[1] ?? say('failed', { why });
 }
 
 /** Runs a request and reports its failure. True on success. @param {() => Promise<unknown>} request */

@@ -107,15 +107,15 @@ export function Scores() {
 function Groups(by) {
   const heads = [say(`qa_${by}`), say('qa_score'), say('qa_count'), say('qa_passed'), say('qa_critical_errors')];
   const titles = new Map(store.user.scorecards.flatMap((form) => form.criteria.map(({ name, title }) => [`${form.name}/${name}`, joined(form.title, title)])));
-  const label = (/** @type {string} */ name) =>
-    (by === 'criterion' ? titles.get(name) ?? name : Button(name, () => setFilter(by, name), { tone: 'link' }));
+  const label = (/** @type {string} */ name, /** @type {string} */ title) =>
+    (by === 'criterion' ? titles.get(name) ?? name : Button(title, () => setFilter(by, name), { tone: 'link' }));
   return Panel(`by-${by}`, say(`qa_by_${by}`), html`
     <table>
       <thead><tr>${heads.map((head) => html`<th scope="col">${head}</th>`)}</tr></thead>
       <tbody>
         ${[...store.scores[by]].sort((a, b) => a.score_permille - b.score_permille).map((group) => html`
           <tr>
-            <th scope="row">${group.name ? label(group.name) : '–'}</th>
+            <th scope="row">${group.name ? label(group.name, group.agent_name ?? group.name) : '–'}</th>
             <td><span class="bar"><progress aria-hidden="true" max="1000" value=${group.score_permille} />${percent(group.score_permille)}</span></td>
             <td>${group.reviews}</td><td>${percent(group.passed_permille)}</td><td>${group.critical_errors}</td>
           </tr>`)}
