@@ -47,8 +47,21 @@ impl EventStream {
     /// # Errors
     /// When there is no connection in time, or the node refuses.
     pub async fn open(access: &Access, endpoint: &Endpoint, from: &str) -> Result<Self, Failure> {
+        let path = ops::events().param("from", from).to_string();
+        Self::open_path(access, endpoint, &path).await
+    }
+
+    /// The same with a complete request target.
+    ///
+    /// # Errors
+    /// As [`EventStream::open`].
+    pub async fn open_path(
+        access: &Access,
+        endpoint: &Endpoint,
+        path: &str,
+    ) -> Result<Self, Failure> {
         let url = endpoint.to_string();
-        let opened = tokio::time::timeout(limits::CONSOLE_TIMEOUT, connect(access, endpoint, from));
+        let opened = tokio::time::timeout(limits::CONSOLE_TIMEOUT, connect(access, endpoint, path));
         match opened.await {
             Ok(Ok(socket)) => Ok(Self {
                 socket,
@@ -116,15 +129,14 @@ fn read(url: &str, text: &str) -> StreamItem {
 async fn connect(
     access: &Access,
     endpoint: &Endpoint,
-    from: &str,
+    path: &str,
 ) -> Result<WebSocketStream<Box<dyn Wire>>, Failure> {
     let unreachable = |why: String| Failure::NoNode {
         tried: format!("{endpoint} {why}"),
     };
     let wire = dial(access, endpoint).await.map_err(unreachable)?;
-    let path = ops::events().param("from", from).to_string();
     let mut request = endpoint
-        .ws_url(&path)
+        .ws_url(path)
         .into_client_request()
         .map_err(|error| unreachable(error.to_string()))?;
     if let Some(token) = &access.token

@@ -10,6 +10,7 @@ mod copies;
 mod desk;
 mod jobs;
 mod lamps;
+mod live;
 mod markers;
 mod merging;
 mod own_crm;

@@ -81,7 +81,7 @@ async fn work(client: Client, commands: Client) -> io::Result<()> {
     let mut keys = EventStream::new();
     let mut tick = tokio::time::interval(limits::TICK_INTERVAL);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
-    tokio::spawn(feed::stream_events(client.clone(), told));
+    tokio::spawn(feed::stream_events(client.clone(), false, told));
     tokio::spawn(feed::run_discovery(client.clone()));
     let (mut drawn, mut giving) = (0, None);
     loop {

@@ -17,7 +17,7 @@ use super::form::Form;
 use super::form::job::{Job, Outcome};
 use super::grid::{CursorMove, Grid, Selection, Sort};
 use super::haste::InputGuard;
-use super::kept::{GridCache, GridCacheKey};
+use super::kept::{GridCache, GridCacheKey, is_cursor_key};
 use super::keys::{BINDINGS, Binding, ConsoleKeyAction, find_binding};
 use super::model::{Model, Topic, TopicResponse, affected_topics};
 use super::mouse::HitArea;
@@ -233,6 +233,7 @@ impl App {
     pub fn handle(&mut self, msg: Msg, now: Instant) -> Vec<Effect> {
         let is_news = !matches!(msg, Msg::Answered(..) | Msg::Event(_) | Msg::Tick);
         self.is_dirty |= is_news;
+        let may_change_rows = is_news && !is_cursor_key(&msg);
         let mut effects = match msg {
             Msg::Key(key) => self.key(key, now),
             Msg::Mouse(mouse) => self.handle_mouse(mouse, now),
@@ -302,7 +303,7 @@ impl App {
             }
             Msg::Resize | Msg::Tick => Vec::new(),
         };
-        if is_news {
+        if may_change_rows {
             self.grids.clear();
         }
         self.track_transfers(&effects);

@@ -88,6 +88,14 @@ impl FetchScheduler {
         book.took = asked.map_or(Duration::ZERO, |at| now.saturating_duration_since(at));
     }
 
+    /// The response came from a snapshot of this age. Timing the next request from the snapshot keeps the screen as
+    /// fresh as an unshared response would, and aligns all consoles of a node.
+    pub fn backdate(&mut self, topic: Topic, age: Duration, now: Instant) {
+        let book = self.0.entry(topic).or_default();
+        book.asked = book.asked.and(now.checked_sub(age));
+        book.changed = true;
+    }
+
     /// A request got no answer. It is due again soon, perhaps at another node.
     pub fn on_failure(&mut self, topic: Topic) {
         let book = self.0.entry(topic).or_default();
@@ -169,6 +177,18 @@ mod tests {
 
     fn is_due(books: &mut FetchScheduler, now: Instant) -> bool {
         !books.take_due(wish("/v1/agents"), now).is_empty()
+    }
+
+    #[test]
+    fn a_shared_snapshot_is_refetched_when_it_expires() {
+        let (taken, mut books) = (Instant::now(), FetchScheduler::default());
+        let age = limits::COALESCE_INTERVAL / 2;
+        assert!(is_due(&mut books, taken + age));
+        books.on_response(Topic::Agents, taken + age);
+        books.backdate(Topic::Agents, age, taken + age);
+        let expiry = taken + limits::COALESCE_INTERVAL;
+        assert!(!is_due(&mut books, expiry - Duration::from_millis(1)));
+        assert!(is_due(&mut books, expiry));
     }
 
     #[test]

@@ -2,6 +2,8 @@
 //! attached node. If one of them finds that node dead, it switches to the next, and the other
 //! follows. Meanwhile the client learns which nodes there are, so that one is enough to begin with.
 
+use std::sync::Arc;
+
 use strowger_api as api;
 use strowger_api::{Command, ops};
 use tokio::sync::mpsc::Sender;
@@ -9,6 +11,7 @@ use tokio::sync::mpsc::Sender;
 use super::act::{UserAction, WriteRequest};
 use super::app::Msg;
 use super::due::FetchRequest;
+use super::mirror::Mirrors;
 use super::model::{
     CaseCauses, CustomerRecords, FunnelData, PathResponse, Topic, TopicResponse, Transcript,
 };
@@ -19,13 +22,15 @@ use crate::stream::{EventStream, StreamItem};
 use crate::{limits, nodes};
 
 /// Sends a request; the answer becomes a message.
-pub fn spawn_fetch(client: &Client, ask: FetchRequest, to: &Sender<Msg>) {
+pub fn spawn_fetch(client: &Client, mirrors: &Arc<Mirrors>, ask: FetchRequest, to: &Sender<Msg>) {
+    let mirrors = Arc::clone(mirrors);
     let (mut client, to) = (client.clone(), to.clone());
     if ask.topic.is_slow() {
         client = client.with_read_timeout(limits::LONG_TIMEOUT);
     }
     tokio::task::spawn_blocking(move || {
-        let msg = match fetch(&client, &ask) {
+        let mirrored = mirrors.fetch(&client, &ask);
+        let msg = match mirrored.unwrap_or_else(|| fetch(&client, &ask)) {
             Ok(answer) => {
                 let node = client.endpoint(client.attached());
                 Msg::Answered(Box::new(answer), node)
@@ -233,14 +238,18 @@ pub async fn run_discovery(client: Client) {
     }
 }
 
-/// Keeps an event stream to the attached node open, without end.
-pub async fn stream_events(client: Client, to: Sender<Msg>) {
+/// Keeps an event stream to the attached node open, without end. With `coalesce`, routine events may be omitted.
+pub async fn stream_events(client: Client, coalesce: bool, to: Sender<Msg>) {
+    let path = ops::events()
+        .param("from", "now")
+        .param("coalesce", coalesce)
+        .to_string();
     // The nodes whose streams have ended or were refused since the last pause.
     let mut failed = Vec::new();
     loop {
         let index = client.attached();
         let endpoint = client.endpoint(index);
-        let why = match EventStream::open(client.access(), &endpoint, "now").await {
+        let why = match EventStream::open_path(client.access(), &endpoint, &path).await {
             Ok(open) => {
                 failed.clear();
                 if to.send(Msg::Attached(endpoint)).await.is_err() {

@@ -1,5 +1,6 @@
 //! The console with two small test nodes, one of which dies or falls silent, also when only that one was named.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::SinkExt;
@@ -11,6 +12,7 @@ use tokio_tungstenite::tungstenite::Message;
 
 use super::app::{App, Effect, Msg};
 use super::feed;
+use super::mirror::Mirrors;
 use super::model::{Topic, affected_topics};
 use crate::client::Client;
 use crate::endpoint::Access;
@@ -121,8 +123,14 @@ async fn serve(
             serde_json::json!([])
         };
         let body = body.to_string();
+        // Like a node of the previous release.
+        let status = if request.starts_with(b"GET /v1/live") {
+            "404 Not Found"
+        } else {
+            "200 OK"
+        };
         let answer = format!(
-            "HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{body}",
+            "HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n{body}",
             body.len()
         );
         if socket.write_all(answer.as_bytes()).await.is_err() {
@@ -136,6 +144,7 @@ async fn serve(
 struct Board {
     app: App,
     client: Client,
+    mirrors: Arc<Mirrors>,
     to: mpsc::Sender<Msg>,
     messages: mpsc::Receiver<Msg>,
 }
@@ -145,10 +154,11 @@ impl Board {
         let access = Access::read(urls, None, None).expect("fine URLs");
         let client = Client::new(access, limits::CONSOLE_TIMEOUT).expect("a client");
         let (to, messages) = mpsc::channel(limits::MESSAGES_MAX);
-        tokio::spawn(feed::stream_events(client.clone(), to.clone()));
+        tokio::spawn(feed::stream_events(client.clone(), true, to.clone()));
         Self {
             app: App::default(),
             client,
+            mirrors: Arc::default(),
             to,
             messages,
         }
@@ -170,7 +180,9 @@ impl Board {
             };
             for effect in self.app.handle(msg, Instant::now()) {
                 match effect {
-                    Effect::Ask(ask) => feed::spawn_fetch(&self.client, ask, &self.to),
+                    Effect::Ask(ask) => {
+                        feed::spawn_fetch(&self.client, &self.mirrors, ask, &self.to)
+                    }
                     other => panic!("nobody asked for {other:?}"),
                 }
             }

@@ -5,7 +5,9 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::app::Msg;
 use super::grid::{Grid, Sort};
+use super::keys::{ConsoleKeyAction, find_binding};
 use super::view::Pane;
 
 /// All that a list depends on, beside the data and the language.
@@ -38,6 +40,13 @@ impl GridCache {
     pub fn clear(&mut self) {
         self.0.get_mut().clear();
     }
+}
+
+/// True for a key that moves the selection. It repeats quickly and changes no row, so the cache outlives it.
+pub fn is_cursor_key(msg: &Msg) -> bool {
+    let Msg::Key(key) = msg else { return false };
+    find_binding(key.code, None)
+        .is_some_and(|binding| matches!(binding.act, ConsoleKeyAction::Go(_)))
 }
 
 #[cfg(test)]

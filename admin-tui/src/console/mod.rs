@@ -16,7 +16,7 @@
 //! | [`grid`], [`kept`] | lists: columns, filter, order, selection; lists that were made already |
 //! | [`views`] | content of each list, and of each thing that is opened |
 //! | [`draw`] | the screen |
-//! | [`feed`] | requests and the event stream |
+//! | [`feed`], [`mirror`] | requests and the event stream; incrementally updated lists |
 //! | [`terminal`] | sets up the terminal and restores it |
 
 mod act;
@@ -32,6 +32,7 @@ mod grid;
 mod haste;
 mod kept;
 mod keys;
+mod mirror;
 mod model;
 mod mouse;
 mod need;
@@ -135,18 +136,20 @@ async fn watch(client: Client, mut app: App, with_mouse: bool) -> io::Result<()>
     let mut drawn: Option<Instant> = None;
     let mut second = None;
     let mut undrawn_since: Option<Instant> = None;
-    tokio::spawn(feed::stream_events(client.clone(), to.clone()));
+    let mirrors = std::sync::Arc::default();
+    tokio::spawn(feed::stream_events(client.clone(), true, to.clone()));
     tokio::spawn(feed::run_discovery(client.clone()));
     loop {
         let msg = tokio::select! {
+            biased;
+            _ = terminate.recv() => return Ok(()),
+            _ = hang_up.recv() => return Ok(()),
             key = keys.recv() => match key {
                 Some(event) => input(event?),
                 None => return Ok(()),
             },
             Some(msg) = messages.recv() => Some(msg),
             _ = tick.tick() => Some(Msg::Tick),
-            _ = terminate.recv() => return Ok(()),
-            _ = hang_up.recv() => return Ok(()),
         };
         let Some(msg) = msg else { continue };
         let is_of_user = matches!(
@@ -157,7 +160,7 @@ async fn watch(client: Client, mut app: App, with_mouse: bool) -> io::Result<()>
         for effect in app.handle(msg, now) {
             match effect {
                 Effect::Quit => return Ok(()),
-                Effect::Ask(ask) => feed::spawn_fetch(&client, ask, &to),
+                Effect::Ask(ask) => feed::spawn_fetch(&client, &mirrors, ask, &to),
                 Effect::Do(deed) => feed::spawn_action(&client, deed, &to),
                 Effect::Form(job) => form::job::spawn(&client, job, &to),
                 Effect::Link(call) => feed::create_link(&client, call, &to),
@@ -176,8 +179,8 @@ async fn watch(client: Client, mut app: App, with_mouse: bool) -> io::Result<()>
         // Answers to requests that were sent together are drawn together, unless one of them is late.
         let undrawn = now.duration_since(*undrawn_since.get_or_insert(now));
         let is_whole = !app.model.books.is_waiting() || undrawn >= limits::TICK_INTERVAL;
-        // Several messages in a row are drawn once, after the last of them.
-        if ((is_due && is_whole) || is_of_user) && messages.is_empty() {
+        // Several messages in a row are drawn once, after the last of them. Keys never wait for data.
+        if (is_of_user && keys.is_empty()) || (is_due && is_whole && messages.is_empty()) {
             let mut shown = None;
             screen
                 .terminal

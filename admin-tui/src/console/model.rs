@@ -1,7 +1,7 @@
 //! The console's data: the latest answers of the exchange. Views read it and compute no figures
 //! of their own, so that a figure has the same value wherever it is shown.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use jiff::tz::TimeZone;
 use strowger_api::{
@@ -244,6 +244,8 @@ pub struct Transcript {
 /// An answer to a request.
 #[derive(Clone, Debug)]
 pub enum TopicResponse {
+    /// From a shared snapshot of this age, which lacks later changes.
+    Aged(Box<TopicResponse>, Duration),
     /// To [`Topic::Board`].
     Board(Box<Board>),
     /// To [`Topic::Agents`].
@@ -336,6 +338,7 @@ impl TopicResponse {
     /// The topic it answers.
     pub fn topic(&self) -> Topic {
         match self {
+            Self::Aged(response, _) => response.topic(),
             Self::Board(_) => Topic::Board,
             Self::Agents(_) => Topic::Agents,
             Self::Calls(_) => Topic::Calls,
@@ -533,6 +536,7 @@ impl Model {
     pub fn update(&mut self, answer: TopicResponse, now: Instant) -> bool {
         self.books.on_response(answer.topic(), now);
         match answer {
+            TopicResponse::Aged(response, age) => self.update_aged(*response, age, now),
             TopicResponse::Board(mut board) => {
                 let at = std::mem::take(&mut board.at);
                 self.clock = text::instant_ms(&at).map(|at| (at, now));
@@ -586,6 +590,13 @@ impl Model {
         }
     }
 
+    fn update_aged(&mut self, response: TopicResponse, age: Duration, now: Instant) -> bool {
+        let topic = response.topic();
+        let is_new = self.update(response, now);
+        self.books.backdate(topic, age, now);
+        is_new
+    }
+
     /// The time zone of the site; UTC until a node has told it.
     pub fn zone(&self) -> TimeZone {
         self.zone.clone().unwrap_or(TimeZone::UTC)
@@ -633,7 +644,14 @@ impl Model {
 
     /// An agent.
     pub fn agent(&self, id: &str) -> Option<&Agent> {
-        self.agents.iter().find(|agent| agent.id == id)
+        // Nodes send them sorted, but the API does not promise it.
+        match self
+            .agents
+            .binary_search_by(|agent| agent.id.as_str().cmp(id))
+        {
+            Ok(index) => self.agents.get(index),
+            Err(_) => self.agents.iter().find(|agent| agent.id == id),
+        }
     }
 
     /// A customer as the exchange has told of one: open, looked for, or in a segment.
@@ -692,8 +710,6 @@ impl Model {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     fn board(at: &str, calls: u64) -> TopicResponse {

@@ -59,7 +59,7 @@ operations! {
         "board" [Queues, Queues, No], Standard, ui [Hidden];
     /// Returns what has changed in the dashboard, the agents or the live calls.
     live(): GET "/v1/live" query(LiveQuery) -> LiveChanges,
-        "console updates" [Queues, Queues, No], Standard, errors [400];
+        "console updates" [Queues, Queues, No], Standard, errors [400], ui [Hidden];
     /// Lists callers who abandoned a queue and have not been reached since, newest first.
     callback_unreached(): GET "/v1/unreached" -> [AbandonedCaller],
         "callback unreached" [Queues, Queues, No], Standard,

@@ -1,0 +1,159 @@
+//! Local copies of the board, the agents and the calls, updated from `GET /v1/live`.
+//!
+//! They belong to the request threads, so no key waits for parsing or merging.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use strowger_api::{Agent, BoardQueue, Call, LiveChanges, ops};
+
+use super::due::FetchRequest;
+use super::model::{Topic, TopicResponse};
+use crate::client::Client;
+use crate::error::Failure;
+use crate::limits;
+
+/// The mirrored lists.
+#[derive(Default)]
+pub struct Mirrors {
+    board: Mutex<Mirror>,
+    agents: Mutex<Mirror>,
+    calls: Mutex<Mirror>,
+}
+
+impl Mirrors {
+    /// Updates a list; `None` if the topic has to be fetched whole.
+    pub fn fetch(
+        &self,
+        client: &Client,
+        ask: &FetchRequest,
+    ) -> Option<Result<TopicResponse, Failure>> {
+        let (list, mirror) = match ask.topic {
+            Topic::Board => ("board", &self.board),
+            Topic::Agents => ("agents", &self.agents),
+            Topic::Calls => ("calls", &self.calls),
+            _ => return None,
+        };
+        let mut mirror = mirror.lock().unwrap_or_else(PoisonError::into_inner);
+        if mirror
+            .refused_at
+            .is_some_and(|at| at.elapsed() < limits::SELDOM_INTERVAL)
+        {
+            return None;
+        }
+        let mut path = ops::live()
+            .param("list", list)
+            .param("since", &mirror.cursor)
+            .to_string();
+        if let Some((_, query)) = ask.path.split_once('?') {
+            path.extend(["&", query]);
+        }
+        match client.get(&path) {
+            // An agent's token, or a node of the previous release.
+            Err(Failure::Answered {
+                status: Some(403 | 404),
+                ..
+            }) => {
+                mirror.refused_at = Some(Instant::now());
+                None
+            }
+            response => Some(response.map(|changes| mirror.apply(ask.topic, changes))),
+        }
+    }
+}
+
+/// One list, of which only the matching map has rows.
+#[derive(Default)]
+struct Mirror {
+    cursor: String,
+    refused_at: Option<Instant>,
+    queues: BTreeMap<String, BoardQueue>,
+    agents: BTreeMap<String, Agent>,
+    calls: BTreeMap<String, Call>,
+}
+
+impl Mirror {
+    fn apply(&mut self, topic: Topic, changes: LiveChanges) -> TopicResponse {
+        if changes.is_full {
+            *self = Self::default();
+        }
+        self.cursor = changes.cursor;
+        for row in &changes.removed {
+            self.queues.remove(&row.id);
+            self.agents.remove(&row.id);
+            self.calls.remove(&row.id);
+        }
+        self.queues.extend(
+            changes
+                .queues
+                .into_iter()
+                .map(|row| (row.name.clone(), row)),
+        );
+        self.agents
+            .extend(changes.agents.into_iter().map(|row| (row.id.clone(), row)));
+        self.calls
+            .extend(changes.calls.into_iter().map(|row| (row.id.clone(), row)));
+        let whole = match topic {
+            Topic::Agents => TopicResponse::Agents(self.agents.values().cloned().collect()),
+            Topic::Calls => TopicResponse::Calls(self.calls.values().cloned().collect()),
+            _ => {
+                let ranked: BTreeMap<u32, &BoardQueue> = changes
+                    .ranks
+                    .into_iter()
+                    .zip(self.queues.values())
+                    .collect();
+                let mut board = changes.board.unwrap_or_default();
+                board.queues = ranked.into_values().cloned().collect();
+                TopicResponse::Board(Box::new(board))
+            }
+        };
+        match changes.age_ms {
+            0 => whole,
+            age_ms => TopicResponse::Aged(Box::new(whole), Duration::from_millis(age_ms)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_api::RemovedRow;
+
+    use super::*;
+
+    #[test]
+    fn changes_are_merged_and_a_full_list_replaces_the_copy() {
+        let mut mirror = Mirror::default();
+        let mut apply = |is_full, changed: &[(&str, u64)], removed: &[&str], ranks: &[u32]| {
+            let queues = changed.iter().map(|&(name, waiting)| BoardQueue {
+                name: name.to_owned(),
+                waiting,
+                ..BoardQueue::default()
+            });
+            let changes = LiveChanges {
+                is_full,
+                queues: queues.collect(),
+                removed: removed
+                    .iter()
+                    .map(|&id| RemovedRow { id: id.to_owned() })
+                    .collect(),
+                ranks: ranks.to_vec(),
+                ..LiveChanges::default()
+            };
+            let TopicResponse::Board(board) = mirror.apply(Topic::Board, changes) else {
+                panic!("not a board")
+            };
+            board
+                .queues
+                .iter()
+                .map(|queue| format!("{}{}", queue.name, queue.waiting))
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(
+            apply(true, &[("a", 1), ("b", 0), ("c", 2)], &[], &[1, 2, 0]),
+            ["c2", "a1", "b0"]
+        );
+        assert_eq!(apply(false, &[("b", 5)], &["c"], &[1, 0]), ["b5", "a1"]);
+        assert_eq!(apply(true, &[("d", 0)], &[], &[0]), ["d0"]);
+    }
+}

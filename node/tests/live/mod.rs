@@ -1,0 +1,157 @@
+//! Incremental updates converge on the full lists, carry only changes, and stay in scope.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+use super::{Bench, SITE, bench, text_at, upload};
+
+/// A client's copy of a list.
+#[derive(Default)]
+struct Follower {
+    token: String,
+    list: &'static str,
+    cursor: String,
+    rows: BTreeMap<String, Value>,
+}
+
+impl Follower {
+    fn new(token: &str, list: &'static str) -> Self {
+        Self {
+            token: token.to_owned(),
+            list,
+            ..Self::default()
+        }
+    }
+
+    async fn get(&self, bench: &Bench, path: &str) -> Value {
+        let (status, body, text) = bench.ask_as(Some(&self.token), "GET", path, None).await;
+        assert_eq!(status, 200, "{text}");
+        body
+    }
+
+    /// Polls until the data is newer than this call, compares it with the full list, and returns the IDs received.
+    async fn catch_up(&mut self, bench: &Bench) -> Vec<String> {
+        let (field, key) = match self.list {
+            "board" => ("queues", "/name"),
+            list => (list, "/id"),
+        };
+        let (began, mut received) = (Instant::now(), Vec::new());
+        loop {
+            let waited = began.elapsed();
+            let changes = self
+                .get(
+                    bench,
+                    &format!("/v1/live?list={}&since={}", self.list, self.cursor),
+                )
+                .await;
+            let typed: strowger_api::LiveChanges =
+                serde_json::from_value(changes.clone()).expect("the declared type");
+            self.rows
+                .retain(|id, _| !typed.is_full && typed.removed.iter().all(|row| row.id != *id));
+            let rows = by_key(&changes[field], key);
+            received.extend(typed.removed.into_iter().map(|row| row.id));
+            received.extend(rows.keys().cloned());
+            self.rows.extend(rows);
+            self.cursor = typed.cursor;
+            if Duration::from_millis(typed.age_ms) <= waited {
+                break;
+            }
+            assert!(waited < Duration::from_secs(10), "never renewed");
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        let full = self.get(bench, &format!("/v1/{}", self.list)).await;
+        assert_eq!(self.rows, by_key(full.get(field).unwrap_or(&full), key));
+        received.dedup();
+        received
+    }
+}
+
+/// Without the fields that depend on the time of the request.
+fn by_key(list: &Value, key: &str) -> BTreeMap<String, Value> {
+    let rows = list.as_array().expect("a list").iter().cloned();
+    rows.map(|mut row| {
+        for field in ["times", "at_work_ms", "wait_ms", "needed_next_hour"] {
+            row[field].take();
+        }
+        (text_at(&row, key).to_owned(), row)
+    })
+    .collect()
+}
+
+async fn post(bench: &Bench, path: &str, body: Value) {
+    let (status, _, text) = bench.ask("POST", path, Some(&body)).await;
+    assert_eq!(status, 200, "{text}");
+}
+
+/// With more agents than one refresh sweeps.
+async fn apply(bench: &Bench, last_agent: &str) {
+    let site = format!(
+        "{SITE}[[queue]]\nname = 'sales'\n[[agent]]\nrange = 's001-{last_agent}'\ncontact = 'sip:{{id}}@127.0.0.60:6060'\nqueues = ['sales']\n"
+    );
+    post(bench, "/v1/site", upload(&site, &[], false)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn agents_follow_commands_loans_and_site_changes_within_the_scope() {
+    let bench = bench().await;
+    apply(&bench, "s600").await;
+    let token = bench
+        .token(json!({"role": "supervisor", "queues": ["main"]}))
+        .await;
+    let (mut all, mut own) = (
+        Follower::new(&bench.token, "agents"),
+        Follower::new(&token, "agents"),
+    );
+    assert_eq!(all.catch_up(&bench).await.len(), 601);
+    own.cursor.clone_from(&all.cursor);
+    assert_eq!(own.catch_up(&bench).await, ["a1"]);
+    post(
+        &bench,
+        "/v1/commands",
+        json!({"id": "c1", "type": "agent_sign_in", "agent": "s590"}),
+    )
+    .await;
+    assert_eq!(all.catch_up(&bench).await, ["s590"]);
+    assert!(own.catch_up(&bench).await.is_empty());
+    post(
+        &bench,
+        "/v1/loans",
+        json!({"queue": "main", "agent": "s590", "for_s": 600}),
+    )
+    .await;
+    assert_eq!(own.catch_up(&bench).await, ["s590"]);
+    assert_eq!(
+        bench.ask("DELETE", "/v1/loans/main/s590", None).await.0,
+        200
+    );
+    assert_eq!(own.catch_up(&bench).await, ["s590"]);
+    assert_eq!(own.rows.len(), 1);
+    apply(&bench, "s599").await;
+    all.catch_up(&bench).await;
+    assert_eq!(all.rows.len(), 600);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_call_updates_only_its_queue_and_its_scope() {
+    let bench = bench().await;
+    apply(&bench, "s002").await;
+    let token = bench
+        .token(json!({"role": "supervisor", "queues": ["sales"]}))
+        .await;
+    let mut followers = [
+        (&bench.token, "calls"),
+        (&bench.token, "board"),
+        (&token, "calls"),
+        (&token, "board"),
+    ]
+    .map(|(token, list)| Follower::new(token, list));
+    for follower in &mut followers {
+        follower.catch_up(&bench).await;
+    }
+    let call = bench.call().await.to_string();
+    for (follower, expected) in followers.iter_mut().zip([call.as_str(), "main", "", ""]) {
+        assert_eq!(follower.catch_up(&bench).await.concat(), expected);
+    }
+}
