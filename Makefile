@@ -149,7 +149,7 @@ else
 endif
 
 # Runs the benchmarks and writes docs/reference/benchmarks.md. ONLY prints one of them instead: compare,
-# centre, chat, bots, gap, takeover, queue, jobs, clients, leads, pacing, media, audio, idle or import. FROM=COMMIT adds that build to compare and idle.
+# centre, chat, bots, gap, takeover, queue, console, jobs, clients, leads, pacing, media, audio, idle or import. FROM=COMMIT adds that build to compare and idle.
 bench:
 	@packaging/setup.sh bench
 	@$(if $(filter audio,$(or $(ONLY),audio)),packaging/setup.sh pesq >/dev/null)

@@ -272,6 +272,18 @@ impl Cluster {
         command
     }
 
+    /// The same with a new token, created with these options of `strowger token create`.
+    pub fn client_as(&self, name: &str, options: &[&str]) -> Command {
+        let (code, token, error) =
+            self.command(&[&["token", "create", "--name", name], options].concat());
+        assert_eq!(code, 0, "{error}");
+        let file = self.dir().join(format!("{name}.token"));
+        std::fs::write(&file, token).expect("a temporary folder");
+        let mut command = self.client();
+        command.env("STROWGER_TOKEN_FILE", file);
+        command
+    }
+
     /// The JSON array printed by a list command.
     pub fn command_list(&self, arguments: &[&str]) -> Vec<Value> {
         let (code, out, err) =

@@ -9,6 +9,7 @@ mod centre;
 mod chat;
 mod clients;
 mod compare;
+mod console;
 mod gap;
 mod idle;
 mod import;
@@ -35,7 +36,7 @@ const CALL_RATE: u32 = 50;
 /// A name for `ONLY`, and the function that appends its section.
 type Part = (&'static str, fn(&mut String));
 
-const PARTS: [Part; 18] = [
+const PARTS: [Part; 19] = [
     ("compare", compare::measure),
     ("centre", centre::measure),
     ("chat", chat::measure),
@@ -43,6 +44,7 @@ const PARTS: [Part; 18] = [
     ("gap", gap::measure),
     ("takeover", takeover::measure),
     ("queue", queue::measure),
+    ("console", console::measure),
     ("ami", ami::measure),
     ("backup", backup::measure),
     ("jobs", jobs::measure),

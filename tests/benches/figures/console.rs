@@ -1,0 +1,241 @@
+//! Supervisor consoles on a large site under load: their cost to the nodes, and key-to-redraw latency.
+
+use std::fmt::Write as _;
+use std::net::SocketAddr;
+use std::process::Command;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use strowger_tests::agent_calls::quantile;
+use strowger_tests::cluster::Cluster;
+use strowger_tests::poll::eventually;
+use strowger_tests::sipp::{Running, Sipp};
+use strowger_tests::terminal::Terminal;
+
+use crate::CALL_RATE;
+use crate::compare::asked;
+
+const AGENTS_PER_QUEUE: u32 = 10;
+const TALK: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(60);
+const CPU_PERCENT_MAX: f64 = 20.0;
+const KEY_MS_MAX: f64 = 50.0;
+
+/// A key, and a text that it brings onto the screen.
+type Step = (&'static str, &'static str);
+
+const OVERVIEW: Step = ("1", "worst first");
+const QUEUES: Step = ("2", "AHT");
+const AGENTS: Step = ("3", "TEAM");
+const CALLS: Step = ("4", "POS");
+const VIEWS: [Step; 10] = [
+    OVERVIEW, OVERVIEW, OVERVIEW, OVERVIEW, QUEUES, AGENTS, AGENTS, AGENTS, CALLS, CALLS,
+];
+const KEYS: [Step; 6] = [
+    AGENTS,
+    ("G", "zz-last"),
+    ("g", "a001x01"),
+    QUEUES,
+    CALLS,
+    OVERVIEW,
+];
+
+/// Measures and writes the table. `SCALE` shrinks the site, the call rate and the duration.
+pub fn measure(text: &mut String) {
+    let scaled = |full: u32| (f64::from(full) * asked("SCALE", 1.0)).ceil() as u32;
+    let (queues, rate, rounds) = (
+        scaled(30) * 10,
+        scaled(CALL_RATE),
+        asked("ROUNDS", 3.0) as u32,
+    );
+    let window = Duration::from_secs(scaled(30).max(5).into());
+    let cluster = Cluster::start_with("large.toml", |folder| {
+        std::fs::write(folder.join("large.toml"), site(queues)).expect("a temporary folder");
+    });
+    let groups = [0, queues / 10].map(|own| supervisors(&cluster, own));
+    let (_agents, callers) = start_calls(&cluster, queues, rate);
+    let (mut baselines, mut added) = (
+        vec![cpu_per_call(&cluster, &callers, rate, window)],
+        [Vec::new(), Vec::new()],
+    );
+    for _ in 0..rounds {
+        for (group, added) in groups.iter().zip(&mut added) {
+            let consoles: Vec<Terminal> = group
+                .iter()
+                .zip(VIEWS)
+                .map(|(command, view)| open(command, view))
+                .collect();
+            let with = cpu_per_call(&cluster, &callers, rate, window);
+            for console in consoles {
+                assert!(
+                    console
+                        .wait(TIMEOUT, |text| !text.contains("STALE"))
+                        .is_some(),
+                    "{}",
+                    console.text()
+                );
+            }
+            let (before, after) = (
+                baselines[baselines.len() - 1],
+                cpu_per_call(&cluster, &callers, rate, window),
+            );
+            baselines.push(after);
+            added.push(100.0 * (with / f64::midpoint(before, after) - 1.0));
+        }
+    }
+    let keys = key_latencies(&groups[0][0], scaled(1_200));
+    let counts = callers.counts();
+    assert_eq!(counts.failed, 0, "{counts:?}");
+    let _ = writeln!(
+        text,
+        "## Supervisor consoles\n\n{} agents, each in two of {queues} queues, answer {rate} calls/s of {} s without RTP. Ten \
+         consoles at 160×45 use one node: four show the overview, three agents, two calls and one queues. Each CPU figure \
+         is the median of {rounds} windows of {} s, compared with the windows without consoles before and after \
+         ({:.2} ms per call). Latency is measured on one console's pseudo-terminal, over {} keys that switch views or \
+         jump through all agents (p50 {:.1} ms).\n\n| Measure | Result | Target | Met |\n|---|---|---|---|",
+        queues * AGENTS_PER_QUEUE,
+        TALK.as_secs(),
+        window.as_secs(),
+        quantile(&baselines, 0.5),
+        keys.len(),
+        quantile(&keys, 0.5),
+    );
+    for (measure, result, target) in [
+        (
+            "Node CPU added by ten unscoped consoles, %",
+            quantile(&added[0], 0.5),
+            CPU_PERCENT_MAX,
+        ),
+        (
+            "The same, each scoped to another tenth of the queues, %",
+            quantile(&added[1], 0.5),
+            CPU_PERCENT_MAX,
+        ),
+        ("Key to redraw p99, ms", quantile(&keys, 0.99), KEY_MS_MAX),
+    ] {
+        let met = if result <= target { "yes" } else { "**no**" };
+        let _ = writeln!(text, "| {measure} | {result:.1} | {target} | {met} |");
+    }
+    text.push('\n');
+}
+
+fn site(queues: u32) -> String {
+    let (common, _) = include_str!("../../sites/queue_figures.toml")
+        .split_once("[[number]]")
+        .expect("a number");
+    let mut site =
+        format!("{common}[[agent]]\nid = 'zz-last'\nextension = '1001'\nqueues = ['q001']\n");
+    for n in 1..=queues {
+        let next = n % queues + 1;
+        let _ = write!(
+            site,
+            "[[queue]]\nname = 'q{n:03}'\nwrap_s = 2\nmissed_max = 0\n\
+             [[number]]\nnumber = '4{n:03}'\ntarget = 'queue:q{n:03}'\npublic = true\n\
+             [[agent]]\nrange = 'a{n:03}x01-a{n:03}x{AGENTS_PER_QUEUE}'\ncontact = 'sip:{{id}}@127.0.0.60:6060'\n\
+             queues = ['q{n:03}', 'q{next:03}']\nteam = 't{n}'\nsigned_in = true\nqualify_s = 0\n"
+        );
+    }
+    site + "[[trunk]]\nname = 'town'\ndestinations = ['sip:127.0.0.61:6061']\nsources = ['127.0.0.61/32']\n\
+            auth = 'ip'\nchannels = 2000\nqualify_s = 0\n"
+}
+
+/// The console commands of ten supervisors with `own` queues each, or with all for 0.
+fn supervisors(cluster: &Cluster, own: u32) -> Vec<Command> {
+    let supervisor = |index: u32| {
+        let queues: Vec<String> = (1..=own)
+            .map(|n| format!("--queue=q{:03}", index * own + n))
+            .collect();
+        let mut options = vec!["--role=supervisor"];
+        options.extend(queues.iter().map(String::as_str));
+        let mut command = cluster.client_as(&format!("s{own}-{index}"), &options);
+        command.args(["console", "--language", "en"]);
+        command
+    };
+    (0..10).map(supervisor).collect()
+}
+
+/// Starts the agents' phones and the callers, and waits for steady state. They run until dropped.
+fn start_calls(cluster: &Cluster, queues: u32, rate: u32) -> (Running, Running) {
+    const RUN_S: u32 = 3_600;
+    let address = |text: &str| -> SocketAddr { text.parse().expect("an address") };
+    let start = |sipp: Sipp| {
+        sipp.calls(rate * RUN_S, rate)
+            .together(2_000)
+            .timeout(Duration::from_secs(RUN_S.into()))
+            .start()
+    };
+    let agents = start(Sipp::new("answer", address("127.0.0.60:6060")).pause(TALK));
+    let rows = (0..queues * 100).map(|n| format!("c{n:05};4{:03}", n % queues + 1));
+    let callers = start(
+        Sipp::new("call_numbers", address("127.0.0.61:6061"))
+            .to(cluster.service(0), "unused")
+            .rows(rows),
+    );
+    eventually(TIMEOUT, "calls complete", || {
+        (callers.counts().successful >= u64::from(5 * rate)).then_some(())
+    });
+    (agents, callers)
+}
+
+/// SIPp reports only once a second, so its count merely confirms the rate.
+fn cpu_per_call(cluster: &Cluster, callers: &Running, rate: u32, window: Duration) -> f64 {
+    let (calls, cpu_ms, began) = (
+        callers.counts().successful,
+        cluster.cpu_ms(),
+        Instant::now(),
+    );
+    sleep(window);
+    let (used_ms, offered) = (
+        cluster.cpu_ms() - cpu_ms,
+        began.elapsed().as_secs_f64() * f64::from(rate),
+    );
+    let completed = (callers.counts().successful - calls) as f64;
+    assert!(
+        completed >= offered - f64::from(3 * rate),
+        "overload: {completed} of {offered:.0} calls completed"
+    );
+    used_ms / offered
+}
+
+fn open(command: &Command, (key, text): Step) -> Terminal {
+    let mut console = Terminal::start(command, 45, 160);
+    for (key, text) in [("", OVERVIEW.1), (key, text)] {
+        console.send(key);
+        assert!(
+            console
+                .wait(TIMEOUT, |screen| screen.contains(text))
+                .is_some(),
+            "no {text}:\n{}",
+            console.text()
+        );
+    }
+    console
+}
+
+/// The first cycle loads the lists, and is not counted.
+fn key_latencies(command: &Command, count: u32) -> Vec<f64> {
+    let mut console = open(command, OVERVIEW);
+    let mut latencies = Vec::new();
+    for (key, text) in KEYS.into_iter().cycle().take(KEYS.len() + count as usize) {
+        // Out of step with the console's timers.
+        sleep(Duration::from_millis(73));
+        assert!(
+            console
+                .wait(TIMEOUT, |screen| !screen.contains(text))
+                .is_some(),
+            "{text} precedes its key"
+        );
+        let pressed = Instant::now();
+        console.send(key);
+        while !console.text().contains(text) {
+            assert!(
+                pressed.elapsed() < TIMEOUT,
+                "no {text}:\n{}",
+                console.text()
+            );
+            sleep(Duration::from_millis(1));
+        }
+        latencies.push(pressed.elapsed().as_secs_f64() * 1_000.0);
+    }
+    latencies.split_off(KEYS.len())
+}
