@@ -184,6 +184,8 @@ pub struct App {
     pub has_browser: bool,
     /// Keys that change something have no effect.
     pub is_read_only: bool,
+    /// The threshold bell.
+    pub bell: super::bell::Bell,
     /// The last deed that was done.
     pub last: Option<UserAction>,
     /// When it was done.
@@ -588,6 +590,7 @@ impl App {
         match act {
             ConsoleKeyAction::Quit => return vec![Effect::Quit],
             ConsoleKeyAction::ReadOnly => self.is_read_only = !self.is_read_only,
+            ConsoleKeyAction::Bell => self.toggle_bell(),
             ConsoleKeyAction::Show(view) => self.show_view(view),
             ConsoleKeyAction::Next => self.turn_to(1),
             ConsoleKeyAction::Previous => self.turn_to(-1),

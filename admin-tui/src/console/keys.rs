@@ -167,6 +167,8 @@ pub enum ConsoleKeyAction {
     Phone,
     /// Only shows things from now on, or lets them be changed again.
     ReadOnly,
+    /// Turns the threshold bell on or off.
+    Bell,
     /// Ends the console.
     Quit,
     /// Does something to the selected thing.
@@ -333,6 +335,7 @@ pub static BINDINGS: &[Binding] = bindings![
     "g Home" [Char('g'), Home] "" "first row" [] ConsoleKeyAction::Go(CursorMove::First);
     "G End" [Char('G'), End] "" "last row" [] ConsoleKeyAction::Go(CursorMove::Last);
     "R" [Char('R')] "" "toggle read-only mode" [] ConsoleKeyAction::ReadOnly;
+    "Z" [Char('Z')] "" "toggle the bell" [] ConsoleKeyAction::Bell;
 ];
 
 impl Binding {

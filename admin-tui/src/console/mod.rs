@@ -22,6 +22,7 @@
 mod act;
 pub(crate) mod app;
 mod ask;
+mod bell;
 mod draw;
 mod due;
 pub(crate) mod feed;
@@ -77,6 +78,9 @@ pub struct ConsoleArgs {
     /// Disable mouse capture, so the terminal can select and copy text
     #[arg(long)]
     pub no_mouse: bool,
+    /// Do not ring the terminal bell when a queue reaches a threshold; press Z to toggle
+    #[arg(long)]
+    pub no_bell: bool,
     /// Start in read-only mode; press R to allow changes
     #[arg(long, alias = "read-only")]
     pub readonly: bool,
@@ -97,6 +101,7 @@ pub fn run(client: Client, wanted: &ConsoleArgs) -> Result<(), Failure> {
     let languages = Languages::load(wanted.language.as_deref())?;
     let mut app = App::new(languages, wanted.phone.clone());
     app.is_read_only = wanted.readonly;
+    app.bell.is_muted = wanted.no_bell;
     app.has_browser = has_desktop();
     if !io::stdin().is_terminal() || !io::stdout().is_terminal() {
         return Err(Failure::terminal("stdin or stdout is not a TTY"));
@@ -187,6 +192,9 @@ async fn watch(client: Client, mut app: App, with_mouse: bool) -> io::Result<()>
                 .draw(|frame| shown = Some(draw::draw(frame, &app, theme, now)))?;
             app.drawn = shown.unwrap_or_default();
             app.is_dirty = false;
+            if app.bell.observe(&app.model.board.queues, now) {
+                screen.ring_bell()?;
+            }
             (drawn, second, undrawn_since) = (Some(now), clock, None);
         }
     }

@@ -52,6 +52,14 @@ impl Screen {
         Ok(Self { terminal })
     }
 
+    /// Rings the terminal bell.
+    ///
+    /// # Errors
+    /// When the terminal is gone.
+    pub fn ring_bell(&mut self) -> io::Result<()> {
+        execute!(io::stdout(), crossterm::style::Print('\x07'))
+    }
+
     /// Puts a text on the clipboard of the machine at which the user sits (OSC 52). Some terminals do not permit
     /// that, and say nothing.
     ///

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::eventually;
@@ -112,8 +112,37 @@ fn callers_without_agents_and_lost_nodes_raise_alarms() {
     let alarm = stands(&cluster, 2, "SW0619");
     assert_eq!(alarm["severity"], "critical", "nobody is signed in");
     assert!(!doctor_is_content(&cluster));
+    assert_eq!(
+        cluster
+            .command(&["queue", "set", "main", "alarm_waiting=1"])
+            .0,
+        0
+    );
+    assert_eq!(
+        stands(&cluster, 2, "SW1223")["what"],
+        "queue main: 1 waiting (threshold 1)"
+    );
+    eventually(SOON, "load and RTT are measured", || {
+        let nodes = cluster.api(2).list("/v1/nodes")?;
+        let is_measured = |gauge: &str| nodes.iter().any(|node| node["usage"][gauge].is_u64());
+        ["load_milli", "peer_rtt_us"]
+            .into_iter()
+            .all(is_measured)
+            .then_some(())
+    });
+    let dial = json!({"id": "1", "type": "call_dial", "extension": "1001", "to": "77777"});
+    let refusal = cluster
+        .api(2)
+        .post("/v1/commands", &dial)
+        .expect("a response")
+        .text;
+    assert!(
+        refusal.contains("no extension or route matches"),
+        "{refusal}"
+    );
     call.hang_up();
     is_over(&cluster, 2, "SW0619");
+    is_over(&cluster, 2, "SW1223");
 
     let node = (1..=3).find(|node| *node != cluster.leader());
     let node = node.expect("there are three");

@@ -2,6 +2,7 @@
 
 mod browser;
 mod presence;
+mod thresholds;
 
 use std::time::Duration;
 

@@ -117,6 +117,25 @@ fn page(api: &Api, path: &str) -> String {
     answer.text.replace("&#x2f;", "/").replace("&amp;", "&")
 }
 
+fn assert_call_detail(admin: &Api, reader: &Api, outsider: &Api) {
+    let calls = admin.cdrs().expect("the CDRs");
+    let call = calls
+        .iter()
+        .find(|call| call["queue"] == "main")
+        .and_then(|call| call["call"].as_str());
+    let path = format!(
+        "/reports/calls?call={}&language=en",
+        call.expect("a queue call")
+    );
+    assert!(page(admin, "/reports/calls?language=en").contains(&path));
+    for (api, sees_number) in [(admin, true), (reader, false)] {
+        let detail = page(api, &path);
+        assert!(detail.contains("Timeline"), "{detail}");
+        assert_eq!(detail.contains("20000010"), sees_number, "{detail}");
+    }
+    assert_eq!(outsider.get(&path).expect("a response").status, 404);
+}
+
 /// The target and the value of each linked count.
 fn counts(html: &str) -> Vec<(&str, usize)> {
     let links = html.split("<a href=\"").filter_map(|link| {
@@ -178,6 +197,7 @@ fn every_count_links_to_its_calls_within_the_readers_scope() {
         assert!(search(&admin, "").contains(private), "{private}");
         assert!(!search(&reader, "").contains(private), "{private}");
     }
+    assert_call_detail(&admin, &reader, &sales);
     assert!(search(&sales, "").contains("Calls (0)"));
     assert!(!page(&sales, REPORT).contains("counted="));
     for (query, status) in [

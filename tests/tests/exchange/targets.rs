@@ -101,6 +101,26 @@ fn breaches_lead_to_their_calls_and_a_canary_rolls_back_across_a_failover() {
 }
 
 fn every_standard_report_has_rows(cluster: &Cluster) {
+    let path = "/reports?period=yesterday&language=en";
+    let html = eventually(SOON, "the report", || {
+        cluster
+            .any_api()
+            .get(path)
+            .ok()
+            .filter(|page| page.status == 200)
+    })
+    .text;
+    assert!(!html.contains("None in this period"));
+    for table in [
+        "menu:main",
+        "warranty-offer",
+        "Peak channels in use",
+        "Outcomes by product",
+        "Conversations by agent",
+        "Not ready time by reason",
+    ] {
+        assert!(html.contains(table), "{table}");
+    }
     let reports = list(cluster, "report saved");
     assert!(reports.len() > 10, "{reports:?}");
     for report in &reports {

@@ -1,4 +1,4 @@
-//! Trend charts and node gauges, scaled to the space they are given.
+//! Trend charts, scaled to the space they are given.
 
 use ratatui::layout::Rect;
 use strowger_api::BoardQueue;
@@ -6,7 +6,7 @@ use strowger_api::BoardQueue;
 use super::canvas::{Canvas, below};
 use super::first::rule;
 use crate::console::grid::Tone;
-use crate::console::views::{ViewContext, gauges, percent};
+use crate::console::views::{ViewContext, percent};
 use crate::text;
 
 /// Samples of a trend, one per minute.
@@ -215,41 +215,6 @@ fn bar(value: u64, top: u64, height: u16) -> impl Iterator<Item = &'static str> 
         .saturating_mul((height * 8).saturating_sub(1))
         .div_ceil(top);
     (0..height).map(move |row| BLOCKS[eighths.saturating_sub(row * 8).min(8) as usize])
-}
-
-/// CPU, memory and disk of every node, if all fit.
-pub fn node_gauges(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
-    let (theme, nodes) = (canvas.theme, &look.model.nodes);
-    let lines = (usize::from(area.height) / nodes.len().max(1)).min(4);
-    if lines < 3 {
-        return;
-    }
-    let width = usize::from(area.width.saturating_sub(38));
-    for (top, node) in (0..area.height).step_by(lines).zip(nodes) {
-        canvas.put(
-            area,
-            (1, top),
-            &text::fit(&text::sanitise(&node.id), 9),
-            theme.strong(),
-        );
-        for (y, gauge) in (top..).zip(gauges(look, node)) {
-            let filled = (gauge.permille.unwrap_or(0).min(1_000) as usize * width).div_ceil(1_000);
-            let x = canvas.put(
-                area,
-                (11, y),
-                &text::fit(&gauge.name, 8),
-                theme.tone(Tone::Plain),
-            );
-            let x = canvas.put(area, (x, y), &"■".repeat(filled), theme.tone(gauge.tone()));
-            let x = canvas.put(
-                area,
-                (x, y),
-                &"·".repeat(width - filled),
-                theme.tone(Tone::Dim),
-            );
-            canvas.put(area, (x + 1, y), &gauge.text, theme.tone(Tone::Plain));
-        }
-    }
 }
 
 #[cfg(test)]

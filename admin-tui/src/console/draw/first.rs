@@ -8,7 +8,8 @@ use std::time::Instant;
 use ratatui::layout::Rect;
 
 use super::canvas::{Canvas, below, line};
-use super::charts::{node_gauges, trend};
+use super::charts::trend;
+use super::gauges::node_gauges;
 use super::list::rows;
 use crate::console::app::App;
 use crate::console::grid::{Grid, Row, Tone};

@@ -39,7 +39,7 @@ pub fn view(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         rows(canvas, area, app, (part, &grid));
         if app.view == View::Nodes {
             let used = u16::try_from(grid.rows.len().max(1) + 2).unwrap_or(u16::MAX);
-            super::charts::node_gauges(canvas, below(area, used), &app.view_context(now));
+            super::gauges::node_gauges(canvas, below(area, used), &app.view_context(now));
         }
     } else {
         canvas.put(area, (1, 1), app.translations().translate("loading…"), dim);

@@ -13,6 +13,7 @@ mod canvas;
 mod charts;
 mod first;
 mod form;
+mod gauges;
 mod help;
 mod list;
 mod popup;
@@ -215,9 +216,9 @@ fn freshness(app: &App, now: Instant) -> String {
 fn figures(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let (theme, words) = (canvas.theme, app.translations());
     let total = &app.model.board.total;
-    let since = total.waiting_since_at.as_deref();
+    let since = total.oldest_since_at();
     let longest = since.and_then(|since| app.model.since_ms(since, now));
-    let waits = if total.waiting > 0 {
+    let waits = if total.all_waiting() > 0 {
         Tone::Warn
     } else {
         Tone::Plain
@@ -244,11 +245,7 @@ fn figures(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let share = level(today.and_then(|one| one.abandoned_permille));
     let tone = |is_bad: bool| if is_bad { Tone::Warn } else { Tone::Plain };
     let parts = [
-        (
-            words.translate("WAITING").to_owned(),
-            total.waiting.to_string(),
-            waits,
-        ),
+        (words.translate("WAITING").to_owned(), waiting(app), waits),
         (
             words.translate("LONGEST").to_owned(),
             longest.map_or_else(|| "-".to_owned(), text::duration),
@@ -290,6 +287,19 @@ fn figures(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
             &value,
             theme.tone(tone).add_modifier(Modifier::BOLD),
         ) + gap;
+    }
+}
+
+/// Waiting calls and chats, with the chats' share.
+fn waiting(app: &App) -> String {
+    let total = &app.model.board.total;
+    let (all, chats) = (total.all_waiting().to_string(), total.chats.to_string());
+    match total.chats {
+        0 => all,
+        _ => app.translations().format(
+            "{n} ({chats} chat)",
+            &[("n", all.as_str()), ("chats", chats.as_str())],
+        ),
     }
 }
 
@@ -389,7 +399,9 @@ fn status(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         let used = canvas.put(area, (1, 0), &format!(" {text} "), theme.selected());
         (area.x, area.width) = (area.x + used, area.width - used);
     }
-    if let Some(last) = app.recent_action(now) {
+    if let Some(notice) = app.notice().filter(|notice| !notice.is_bad) {
+        canvas.put(area, (1, 0), &notice.text, theme.tone(Tone::Plain));
+    } else if let Some(last) = app.recent_action(now) {
         let text = words.format("done: {deed}", &[("deed", last.what.as_str())]);
         let undo = if last.back.is_some() {
             words.translate("u undo")

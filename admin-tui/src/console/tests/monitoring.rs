@@ -33,14 +33,21 @@ fn history_shows_the_result_of_its_own_search_only() {
 fn gauges_and_charts_fill_a_large_window() {
     let mut desk = Desk::new();
     let mut busy = node("node_1", "leader", "up");
-    busy["usage"] =
-        json!({ "cpu_permille": 420, "disk_bytes": 3_u64 << 30, "disk_total_bytes": 4_u64 << 30 });
+    busy["usage"] = json!({ "host_cpu_permille": 420, "load_milli": 1_500, "rtp_loss_permille": 12, "commit_us": 4_200,
+            "disk_bytes": 3_u64 << 30, "disk_total_bytes": 4_u64 << 30 });
     desk.answer(TopicResponse::Nodes(vec![made(busy)]));
     assert_look(
         &mut desk,
         "now",
         (160, 45),
-        &["42%", "3.0/4.0 GiB", "unknown", "30 min ago"],
+        &[
+            "42% load 1.5",
+            "1.2%",
+            "4.2 ms",
+            "3.0/4.0 GiB",
+            "unknown",
+            "30 min ago",
+        ],
     );
     let screen = desk.screen((160, 45));
     assert!(
@@ -67,4 +74,19 @@ fn alarm_is_acknowledged_after_confirmation() {
     board.alarms[0].acknowledged_by = Some("sue".to_owned());
     desk.answer(TopicResponse::Board(Box::new(board)));
     assert!(desk.screen((160, 45)).contains("acknowledged by sue"));
+}
+
+#[test]
+fn chats_count_as_waiting_and_breaches_are_marked() {
+    let mut desk = Desk::new();
+    let queue = json!({ "name": "main", "waiting": 1, "waiting_since_at": ago(5), "chats": 2,
+        "chats_since_at": ago(95), "breaches": ["wait"] });
+    let board = json!({ "at": ago(0), "total": queue, "queues": [queue], "queue": "main" });
+    desk.answer(TopicResponse::Board(made(board)));
+    let screen = desk.screen((80, 24));
+    for text in ["WAITING 3 (2 chat)", "LONGEST 1:35", "!1:35", "chats: 2"] {
+        assert!(screen.contains(text), "{text}\n{screen}");
+    }
+    desk.keys("Z");
+    assert!(desk.screen((80, 24)).contains("bell off"));
 }

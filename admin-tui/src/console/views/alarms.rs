@@ -293,7 +293,7 @@ fn sentences(look: &ViewContext<'_>, alarm: &Alarm) -> (String, String) {
     let pauses = pauses(look, alarm.about.first());
     let mut queues = look.model.board.queues.iter();
     let queue = queues.find(|queue| alarm.about.first() == Some(&queue.name));
-    let waiting = queue.map_or(0, |queue| queue.waiting).to_string();
+    let waiting = queue.map_or(0, BoardQueue::all_waiting).to_string();
     let paused = queue.map_or(0, |queue| queue.paused).to_string();
     let values = [
         ("about", about.as_str()),
@@ -381,7 +381,7 @@ pub fn detail(look: &ViewContext<'_>, wanted: &str) -> Vec<Line> {
 /// The kind of thing that an alarm with this code is about, so that it can be opened from there.
 fn kind(code: &str) -> Option<TargetKind> {
     match code {
-        "SW0619" | "SW0624" => Some(TargetKind::Queue),
+        "SW0619" | "SW0624" | "SW1223" => Some(TargetKind::Queue),
         "SW0612" | "SW0613" | "SW0620" | "SW0670" | "SW0671" => Some(TargetKind::Agent),
         "SW0621" | "SW0636" => Some(TargetKind::Call),
         "SW0614" | "SW0615" | "SW0633" | "SW0655" => Some(TargetKind::Node),

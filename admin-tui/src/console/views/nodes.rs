@@ -10,6 +10,13 @@ use crate::console::grid::{
 use crate::console::target::TargetKind;
 use crate::limits;
 
+/// The loss that fills its gauge; it is audible with G.711.
+const LOSS_FULL_PERMILLE: u64 = 20;
+/// The commit latency that fills its gauge. Answering a call takes several commits in sequence.
+const COMMIT_FULL_MS: u64 = 100;
+/// The round-trip time that fills its gauge. A follower's commit takes two round trips.
+const RTT_FULL_MS: u64 = COMMIT_FULL_MS / 2;
+
 /// Columns of the list.
 pub static COLUMNS: [Column; 9] = [
     left("NODE", 7),
@@ -72,8 +79,8 @@ impl Gauge {
     }
 }
 
-/// A node's CPU, memory and disk usage.
-pub fn gauges(look: &ViewContext<'_>, node: &Node) -> [Gauge; 3] {
+/// A node's gauges. The last one is the first to go on a small screen.
+pub fn gauges(look: &ViewContext<'_>, node: &Node) -> [Gauge; 7] {
     let usage = &node.usage;
     let gib = |bytes: u64| bytes as f64 / f64::from(1_u32 << 30);
     let space = |used: Option<u64>, total: Option<u64>| {
@@ -83,20 +90,55 @@ pub fn gauges(look: &ViewContext<'_>, node: &Node) -> [Gauge; 3] {
             format!("{:.1}/{:.1} GiB", gib(used), gib(total)),
         ))
     };
-    let readings = [
+    let latency = |us: Option<u64>, full_ms: u64| {
+        us.map(|us| (us / full_ms, format!("{:.1} ms", us as f64 / 1_000.0)))
+    };
+    let host = usage
+        .host_cpu_permille
+        .zip(usage.load_milli)
+        .map(|(share, load)| {
+            let (cpu, load) = (
+                super::percent(share),
+                format!("{:.1}", load as f64 / 1_000.0),
+            );
+            (
+                share,
+                look.format(
+                    "{cpu} load {load}",
+                    &[("cpu", cpu.as_str()), ("load", load.as_str())],
+                ),
+            )
+        });
+    let loss = usage.rtp_loss_permille.map(|loss| {
         (
-            "CPU",
-            usage
-                .cpu_permille
-                .map(|share| (share, super::percent(share))),
-        ),
+            loss.saturating_mul(1_000) / LOSS_FULL_PERMILLE,
+            format!("{:.1}%", loss as f64 / 10.0),
+        )
+    });
+    let readings = [
+        (look.translate("host CPU"), host),
+        (look.translate("RTP loss"), loss),
         (
             look.translate("memory"),
             space(usage.memory_bytes, usage.memory_total_bytes),
         ),
         (
+            look.translate("commit"),
+            latency(usage.commit_us, COMMIT_FULL_MS),
+        ),
+        (
             look.translate("disk"),
             space(usage.disk_bytes, usage.disk_total_bytes),
+        ),
+        (
+            look.translate("peer RTT"),
+            latency(usage.peer_rtt_us, RTT_FULL_MS),
+        ),
+        (
+            look.translate("daemon CPU"),
+            usage
+                .cpu_permille
+                .map(|share| (share, super::percent(share))),
         ),
     ];
     readings.map(|(name, reading)| {

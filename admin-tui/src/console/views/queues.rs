@@ -57,7 +57,7 @@ pub fn board(look: &ViewContext<'_>) -> Grid {
         let today = queue.today.as_ref().and_then(|one| one.sl_permille);
         cells.push(percent_cell(today));
         cells.extend(recent(queue));
-        row(TargetKind::Queue, &queue.name, cells).urgent(is_starved(queue))
+        row(TargetKind::Queue, &queue.name, cells).urgent(is_urgent(queue))
     });
     Grid::new(&BOARD, rows.collect(), look.words)
 }
@@ -73,18 +73,30 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
         let today = queue.today.as_ref();
         cells.push(duration_cell(today.and_then(|one| one.asa_ms)));
         cells.push(duration_cell(today.and_then(|one| one.aht_ms)));
-        row(TargetKind::Queue, &queue.name, cells).urgent(is_starved(queue))
+        row(TargetKind::Queue, &queue.name, cells).urgent(is_urgent(queue))
     });
     Grid::new(&COLUMNS, rows.collect(), look.words)
 }
 
-fn is_starved(queue: &BoardQueue) -> bool {
-    queue.waiting > queue.ringing && queue.free == 0
+fn is_urgent(queue: &BoardQueue) -> bool {
+    !queue.breaches.is_empty() || (queue.waiting > queue.ringing && queue.free == 0)
+}
+
+/// Marks a value that has reached its live threshold, also without colour.
+fn flagged(cell: Cell, queue: &BoardQueue, threshold: &str) -> Cell {
+    if !queue.is_breached(threshold) {
+        return cell;
+    }
+    Cell {
+        text: format!("!{}", cell.text),
+        tone: Tone::Bad,
+        ..cell
+    }
 }
 
 fn present(look: &ViewContext<'_>, queue: &BoardQueue) -> Vec<Cell> {
-    let since = queue.waiting_since_at.as_deref();
-    let busy = if queue.waiting > 0 {
+    let since = queue.oldest_since_at();
+    let busy = if queue.all_waiting() > 0 {
         Tone::Warn
     } else {
         Tone::Plain
@@ -96,8 +108,16 @@ fn present(look: &ViewContext<'_>, queue: &BoardQueue) -> Vec<Cell> {
     };
     vec![
         text_cell(&queue.name),
-        number_cell(queue.waiting).tone(busy),
-        duration_cell(since.and_then(|since| look.since(since))).tone(busy),
+        flagged(
+            number_cell(queue.all_waiting()).tone(busy),
+            queue,
+            "waiting",
+        ),
+        flagged(
+            duration_cell(since.and_then(|since| look.since(since))).tone(busy),
+            queue,
+            "wait",
+        ),
         number_cell(queue.free).tone(free),
         number_cell(queue.busy),
         number_cell(queue.paused),
@@ -122,8 +142,12 @@ fn recent(queue: &BoardQueue) -> [Cell; 2] {
     };
     let gone = queue.today.as_ref().map(|one| one.abandoned);
     [
-        shown,
-        gone.map_or_else(|| optional_text_cell(None), number_cell),
+        flagged(shown, queue, "service_level"),
+        flagged(
+            gone.map_or_else(|| optional_text_cell(None), number_cell),
+            queue,
+            "abandons",
+        ),
     ]
 }
 
@@ -150,8 +174,26 @@ pub fn callers(look: &ViewContext<'_>) -> Grid {
     let rows = callers.map(|(caller, place)| caller_row(look, caller, place));
     let queue = board.queues.iter();
     let mut queue = queue.filter(|queue| Some(&queue.name) == board.queue.as_ref());
-    let waiting = queue.next().map_or(0, |queue| queue.waiting);
-    Grid::new(&CALLERS, rows.collect(), look.words).with_total(waiting)
+    let queue = queue.next();
+    let chats = queue.and_then(|queue| chat_row(look, queue));
+    let total = queue.map_or(0, |queue| queue.waiting) + u64::from(chats.is_some());
+    Grid::new(&CALLERS, rows.chain(chats).collect(), look.words).with_total(total)
+}
+
+/// The queue's waiting chats, as one row that opens them.
+fn chat_row(look: &ViewContext<'_>, queue: &BoardQueue) -> Option<Row> {
+    let since = queue.chats_since_at.as_deref()?;
+    let cells = vec![
+        text_cell(""),
+        text_cell(&look.format("chats: {n}", &[("n", queue.chats.to_string().as_str())])),
+        duration_cell(look.since(since)),
+        text_cell(look.translate("Enter shows the chats")),
+    ];
+    Some(row(
+        TargetKind::Channel,
+        &format!("chat:{}", queue.name),
+        cells,
+    ))
 }
 
 fn caller_row(look: &ViewContext<'_>, caller: &BoardCaller, place: u64) -> Row {
@@ -216,6 +258,10 @@ pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
         let unsent = unsent.to_string();
         let more = look.format("{n} more waiting", &[("n", unsent.as_str())]);
         lines.push(plain(&more));
+    }
+    if queue.chats > 0 {
+        let chats = look.field("chats waiting", number_cell(queue.chats));
+        lines.push(chats.of(TargetKind::Channel, &format!("chat:{name}")));
     }
     lines.push(heading(look.translate("Agents")));
     let agents = look.model.agents.iter();

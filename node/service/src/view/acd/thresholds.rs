@@ -41,6 +41,7 @@ pub(super) fn breaches(
         let [wait, most] = [wait_ms, limit.wait_ms].map(format_duration);
         all.push(("wait", format!("longest wait {wait} (threshold {most})")));
     }
+    // The texts omit the rates, which may include calls of the queue's previous owner.
     let Some(recent) = half_hour.filter(|recent| recent.offered >= limits::CALLS_JUDGED_MIN) else {
         return all;
     };
@@ -49,17 +50,14 @@ pub(super) fn breaches(
     {
         all.push((
             "service_level",
-            format!("service level {level}% (threshold {}%)", limit.sl_percent),
+            format!("service level below {}%", limit.sl_percent),
         ));
     }
     let rate = recent.abandoned_permille.unwrap_or(0) / 10;
     if (1..=rate).contains(&limit.abandon_percent) {
         all.push((
             "abandons",
-            format!(
-                "abandon rate {rate}% (threshold {}%)",
-                limit.abandon_percent
-            ),
+            format!("abandon rate at least {}%", limit.abandon_percent),
         ));
     }
     all
@@ -97,11 +95,7 @@ pub(crate) fn findings(state: &State, recent: &RollingStats, now: TimeMs) -> Vec
             let texts: Vec<String> = reached.into_iter().map(|(_, text)| text).collect();
             let what = format!("queue {queue}: {}", texts.join(", "));
             let next = "ask agents to go Ready, or lend agents to the queue";
-            found.push(Finding {
-                // The 30-minute figures may include calls of the queue's previous owner.
-                to_clients: Some(format!("queue {queue} has reached an alarm threshold")),
-                ..Finding::new(code::QUEUE_THRESHOLD, queue, what, next).warning()
-            });
+            found.push(Finding::new(code::QUEUE_THRESHOLD, queue, what, next).warning());
         }
     }
     found

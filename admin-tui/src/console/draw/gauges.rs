@@ -1,0 +1,42 @@
+//! The gauges of every node, in two columns.
+
+use ratatui::layout::Rect;
+
+use super::canvas::Canvas;
+use crate::console::grid::Tone;
+use crate::console::views::{ViewContext, gauges};
+use crate::text;
+
+const NODE_WIDTH: u16 = 9;
+const NAME_WIDTH: usize = 11;
+/// The readings of the left and the right column.
+const READING_WIDTHS: [usize; 2] = [16, 10];
+
+/// Draws as many gauges as fit for all nodes.
+pub fn node_gauges(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
+    let (theme, nodes) = (canvas.theme, &look.model.nodes);
+    let lines = (usize::from(area.height) / nodes.len().max(1)).min(5);
+    if lines == 0 {
+        return;
+    }
+    let texts = usize::from(NODE_WIDTH) + 2 * NAME_WIDTH + READING_WIDTHS.iter().sum::<usize>();
+    let width = usize::from(area.width).saturating_sub(texts) / 2;
+    for (top, node) in (0..area.height).step_by(lines).zip(nodes) {
+        canvas.put(area, (1, top), &text::sanitise(&node.id), theme.strong());
+        for (y, pair) in (top..).zip(gauges(look, node).chunks(2).take(lines)) {
+            let mut x = NODE_WIDTH;
+            for (gauge, reading) in pair.iter().zip(READING_WIDTHS) {
+                let filled =
+                    (gauge.permille.unwrap_or(0).min(1_000) as usize * width).div_ceil(1_000);
+                for (part, tone) in [
+                    (text::fit(&gauge.name, NAME_WIDTH), Tone::Plain),
+                    ("■".repeat(filled), gauge.tone()),
+                    ("·".repeat(width - filled), Tone::Dim),
+                    (text::fit(&format!(" {}", gauge.text), reading), Tone::Plain),
+                ] {
+                    x = canvas.put(area, (x, y), &part, theme.tone(tone));
+                }
+            }
+        }
+    }
+}
