@@ -418,6 +418,18 @@ async fn a_site_is_checked_shown_applied_and_rolled_back() {
     let history = bench.get("/v1/site/history").await;
     assert_eq!(history.as_array().map(Vec::len), Some(3));
     assert_eq!(history.pointer("/0/current"), Some(&json!(true)));
+    assert_eq!(text_at(&history, "/2/author"), "admin");
+    assert_eq!(text_at(&history, "/0/operation"), "site rollback");
+    for (query, diff) in [
+        ("", json!(["~ queue main: ring_s 20 → unset"])),
+        ("&before=3", json!(["~ queue main: ring_s unset → 20"])),
+        ("&before=2&base=3", json!([])),
+    ] {
+        let page = bench
+            .get(&format!("/v1/site/history?diff=true&limit=1{query}"))
+            .await;
+        assert_eq!(page.pointer("/0/diff"), Some(&diff), "{query}");
+    }
     assert_eq!(text_at(&bench.get("/v1/site").await, "/text"), SITE);
     assert_eq!(
         bench.get("/v1/extensions").await.as_array().map(Vec::len),

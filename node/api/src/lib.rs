@@ -172,7 +172,8 @@ pub use self::search::{SearchHit, SearchKind, SearchPage};
 pub use self::secrets::{DeskSecureCapture, SecureCaptureResult};
 pub use self::segments::{Exit, Listener, Party, Segment};
 pub use self::site_edits::{
-    EditOp, NewLoan, SiteEdit, SiteEdits, SiteKeyInfo, SiteObject, SiteObjects, is_sentence,
+    EditOp, NewLoan, SiteEdit, SiteEdits, SiteKeyInfo, SiteObject, SiteObjects, SiteSection,
+    is_sentence,
 };
 pub use self::sites::{
     ExtensionImport, ExtensionsImported, GeneratedSecret, SITE_FILE_KEYS, SITE_LANGUAGES,

@@ -66,6 +66,24 @@ pub struct SiteObjects {
     pub keys: Vec<SiteKeyInfo>,
     /// Objects, with ranges and extension tables expanded.
     pub objects: Vec<SiteObject>,
+    /// The section.
+    #[serde(default)]
+    pub section: SiteSection,
+}
+
+/// A site file section that the token may edit.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct SiteSection {
+    /// Its name, such as `queue`.
+    pub name: String,
+    /// True for a section such as `tenant`, whose only object has an empty name.
+    pub singleton: bool,
+    /// Whether the token may add objects.
+    pub can_add: bool,
+    /// Whether the token may remove objects.
+    pub can_remove: bool,
+    /// The key that names a new object. Unnamed objects are addressed by position, as `#1`.
+    pub name_key: Option<SiteKeyInfo>,
 }
 
 /// A configuration object.
@@ -91,6 +109,18 @@ pub struct SiteKeyInfo {
     pub default: Option<String>,
     /// Valid or suggested values.
     pub choices: Vec<String>,
+    /// Its description, in Markdown.
+    #[serde(default)]
+    pub description: String,
+    /// An example value, in TOML.
+    #[serde(default)]
+    pub example: String,
+    /// Whether it must be set.
+    #[serde(default)]
+    pub required: bool,
+    /// Other keys, one of which must be set if this one is not.
+    #[serde(default)]
+    pub alternatives: Vec<String>,
 }
 
 /// A request for temporary queue membership.

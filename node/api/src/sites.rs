@@ -182,4 +182,13 @@ pub struct SiteVersion {
     pub content: Option<String>,
     /// True for the active version.
     pub current: bool,
+    /// The user or token that applied it, while the audit log has the entry; only in `site history`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub author: Option<String>,
+    /// The author's operation, such as `site rollback`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operation: Option<String>,
+    /// If requested, the changes that the token may read, as lines `+ …`, `- …`, `~ …`. Secrets are hidden.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub diff: Option<Vec<String>>,
 }

@@ -3,6 +3,7 @@
 //! An object that shares its definition, through a range, a date list or an extension table, first gets a
 //! section of its own with the same settings.
 
+pub mod changes;
 mod document;
 mod identity;
 pub mod policy;
@@ -121,11 +122,18 @@ impl Draft {
         if !section.is_list && entries.is_empty() {
             entries.push(Values::new());
         }
+        if section.allows_unnamed() {
+            let names = identity::unique_names(section, &entries);
+            for values in &mut entries {
+                values.retain(|key, _| !section.is_fixed(key));
+            }
+            return Ok(names.into_iter().zip(entries).collect());
+        }
         // A number's own section overrides a range.
         entries.sort_by_key(|values| !values.contains_key("range"));
         for mut values in entries {
             let names = identity::names(section, &values);
-            values.retain(|key, _| !section.identity_keys().contains(&key.as_str()));
+            values.retain(|key, _| !section.is_fixed(key));
             objects.extend(names.into_iter().map(|name| (name, values.clone())));
         }
         Ok(objects)
@@ -164,11 +172,15 @@ impl Draft {
     }
 
     fn delete(&mut self, section: &Section, name: &str) -> Result<(), OperatorError> {
-        if !section.is_list {
+        if section.is_required() {
             return Err(invalid(
                 format!("[{}] cannot be removed", section.name),
                 "unset its keys instead",
             ));
+        }
+        if !section.is_list {
+            self.document.remove(section.name);
+            return Ok(());
         }
         let index = self.isolate(section, name)?;
         document::remove(&mut self.document, section.name, index)?;
@@ -199,6 +211,12 @@ impl Draft {
             }
         }
         let entries = document::entries(&self.document, section.name);
+        if section.allows_unnamed() {
+            let index = identity::unique_names(section, &entries)
+                .iter()
+                .position(|one| one == name);
+            return index.ok_or_else(|| not_found(section.name, name));
+        }
         let is_own = |values: &Values| {
             string(values, "range") == Some(name) || identity::names(section, values) == [name]
         };
@@ -249,6 +267,14 @@ impl Draft {
             ("file", Some(bytes)) => {
                 self.files.insert(text.to_owned(), bytes.clone());
                 self.replaced.insert(text.to_owned());
+            }
+            _ if key.name == "words" => {
+                let directory = format!("{}/", text.trim_end_matches('/'));
+                let prompts = uploads
+                    .iter()
+                    .filter(|(path, _)| path.starts_with(&directory));
+                self.files
+                    .extend(prompts.map(|(path, bytes)| (path.clone(), bytes.clone())));
             }
             _ => {}
         }

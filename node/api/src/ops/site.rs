@@ -16,6 +16,9 @@ operations! {
     /// Validates and summarises a site file without applying it.
     site_check(): POST "/v1/site/check" body(SiteUpload) -> SiteReport,
         "site check" [No, No, No], Upload + Essential;
+    /// Lists the site file sections that the token may edit.
+    site_sections(): GET "/v1/site/sections" -> [SiteSection],
+        "site get" [Queues, No, No], Standard;
     /// Lists the objects and keys of a site file section that the token may edit.
     site_list(section = "Section, such as `queue`"): GET "/v1/site/objects/{section}" -> SiteObjects,
         "site get" [Queues, No, No], Standard, errors [422];
@@ -38,9 +41,9 @@ operations! {
     /// Applies edits, with any uploaded audio, as one new version of the site configuration.
     site_edit(): POST "/v1/site/edits" body(SiteEdits) -> SiteChange,
         "site set" [Queues, No, No], Upload, errors [404, 409, 422];
-    /// Lists site configuration versions, newest first.
-    site_history(): GET "/v1/site/history" -> [SiteVersion],
-        "site history" [Yes, No, No], Standard;
+    /// Lists site configuration versions with their authors and diffs, newest first.
+    site_history(): GET "/v1/site/history" query(SiteHistoryQuery) -> [SiteVersion],
+        "site history" [Yes, No, No], Standard, errors [404];
     /// Rolls back the site configuration by applying an earlier version as a new one.
     site_rollback(): POST "/v1/site/rollback" body(Rollback) -> SiteChange,
         "site rollback" [Queues, No, No], Standard, errors [404, 409];
@@ -62,6 +65,20 @@ pub struct EditOptions {
 pub struct SiteQuery {
     /// Path of a referenced file, as written in the site file. Defaults to the site file itself.
     pub file: Option<String>,
+}
+
+/// Configuration history query parameters.
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct SiteHistoryQuery {
+    /// Only versions below this one.
+    pub before: Option<u64>,
+    /// Maximum number of versions: up to 1,000, or 20 with `diff`.
+    pub limit: Option<usize>,
+    /// Include each version's changes.
+    pub diff: Option<bool>,
+    /// Compare with this version instead of the preceding one. The active version gives the preview of a rollback.
+    pub base: Option<u64>,
 }
 
 /// Rollback target.

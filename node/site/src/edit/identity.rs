@@ -1,5 +1,7 @@
 //! Object names: which objects a table defines, and how one is split out of a range or date list.
 
+use std::collections::BTreeSet;
+
 use jiff::civil::Date;
 use serde_json::Value;
 use strowger_core::ids::{ClientName, QueueName};
@@ -21,10 +23,7 @@ pub(super) fn normalise(section: &Section, name: &str) -> Result<String, Operato
             &format!("use {kind}.KEY"),
         ));
     }
-    if section.is_list && section.identity_keys().is_empty() {
-        return Err(document::malformed(kind));
-    }
-    if section.is_list && name.is_empty() {
+    if section.is_list && name.is_empty() && !section.allows_unnamed() {
         return Err(invalid(
             format!("the {kind} name is missing"),
             &format!("use {kind}.NAME.KEY"),
@@ -71,6 +70,18 @@ pub(super) fn names(section: &Section, values: &Values) -> Vec<String> {
     }
 }
 
+/// One name for each table of a section that allows unnamed objects: its own if that is unique, or else `#POSITION`.
+pub(super) fn unique_names(section: &Section, entries: &[Values]) -> Vec<String> {
+    let mut taken = BTreeSet::from([String::new()]);
+    let unique = entries.iter().enumerate().map(|(index, values)| {
+        let own = names(section, values)
+            .pop()
+            .filter(|name| taken.insert(name.clone()));
+        own.unwrap_or_else(|| format!("#{}", index + 1))
+    });
+    unique.collect()
+}
+
 /// Names a new table.
 pub(super) fn assign(section: &Section, table: &mut Table, name: &str, site: &Site) {
     let mut set = |key: &str, text: &str| document::set(table, key, &text.into());
@@ -93,7 +104,12 @@ pub(super) fn assign(section: &Section, table: &mut Table, name: &str, site: &Si
             set("prefix", name)
         }
         ("mailbox", _) if site.queues.contains_key(&QueueName::from(name)) => set("queue", name),
-        _ => set(section.identity_keys().first().unwrap_or(&"name"), name),
+        ("faq", _) if name.is_empty() => {}
+        _ => {
+            if let Some(key) = section.identity_keys().first() {
+                set(key, name);
+            }
+        }
     }
 }
 

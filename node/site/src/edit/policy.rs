@@ -217,6 +217,12 @@ impl Editor {
         self.check_diff(&scope, &earlier)
     }
 
+    /// Outcomes are offered in every queue, so they need an unscoped token. They are not in [`DELEGATED`], because
+    /// a client administrator's are compared by position.
+    fn manages_outcomes(&self, section: &str) -> bool {
+        section == "outcome" && self.queues.is_none()
+    }
+
     fn may_set(&self, section: &str, key: &str) -> bool {
         // A client does not define the service level that its contract is measured by.
         if self.client.is_some() && (key.starts_with("sl_") || key == "short_abandon_s") {
@@ -224,6 +230,7 @@ impl Editor {
         }
         let lists = |keys: &str| keys.split_whitespace().any(|one| one == key);
         self.is_admin
+            || self.manages_outcomes(section) && lists("case client")
             || self.is_client_admin && client_admin::can_set(section, key)
             || DELEGATED.iter().any(|(name, scoped, unscoped)| {
                 *name == section && (lists(scoped) || self.queues.is_none() && lists(unscoped))
@@ -233,7 +240,7 @@ impl Editor {
     /// An edit without effect has no diff, so its success would confirm a guess at a hidden value.
     fn check_request(&self, scope: &Scope<'_>, edit: &SiteEdit) -> Result<(), OperatorError> {
         let section = schema::section(&edit.section)?;
-        if !is_delegated(section.name) {
+        if !is_delegated(section.name) && !self.manages_outcomes(section.name) {
             return Err(forbidden(&format!("change {} settings", section.name)));
         }
         let name = identity::normalise(section, &edit.name)?;
@@ -257,6 +264,9 @@ impl Editor {
         for (section, old, new) in differences(&scope.objects, &after) {
             if let Some(client) = self.administered_client(section) {
                 client_admin::check_section(&scope.site, client, section, (old, new))?;
+                continue;
+            }
+            if self.manages_outcomes(section) {
                 continue;
             }
             if !is_delegated(section) {
@@ -366,7 +376,7 @@ fn snapshot(draft: &Draft) -> Result<Snapshot, OperatorError> {
 }
 
 /// The entries that differ, with their old and new values.
-fn differences<'m, V: PartialEq>(
+pub(super) fn differences<'m, V: PartialEq>(
     old: &'m BTreeMap<String, V>,
     new: &'m BTreeMap<String, V>,
 ) -> impl Iterator<Item = (&'m str, Option<&'m V>, Option<&'m V>)> {

@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use serde_json::Value;
+use strowger_api::SiteKeyInfo;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::nearest;
 
@@ -30,6 +31,12 @@ pub(super) struct Key {
     /// Keys that cannot be set together with this one.
     pub(super) excludes: Vec<&'static str>,
     example: &'static str,
+    description: &'static str,
+    is_required: bool,
+}
+
+pub(super) fn sections() -> &'static [Section] {
+    &SECTIONS
 }
 
 pub(super) fn section(name: &str) -> Result<&'static Section, OperatorError> {
@@ -66,6 +73,8 @@ impl Section {
                 .filter(|shown| !key.needed && !matches!(shown.as_str(), "" | "none")),
             excludes: alternatives(tables, key.name),
             example: key.example,
+            description: key.meaning,
+            is_required: key.needed,
         });
         Self {
             name: header.trim_matches(['[', ']']),
@@ -95,12 +104,28 @@ impl Section {
         }
     }
 
+    /// True for a key that only the object's name sets. A named route has a prefix as well.
+    pub(super) fn is_fixed(&self, key: &str) -> bool {
+        self.identity_keys().contains(&key) && (self.name, key) != ("route", "prefix")
+    }
+
+    /// True if its objects need no unique name.
+    pub(super) fn allows_unnamed(&self) -> bool {
+        self.is_list
+            && (self.identity_keys().is_empty() || matches!(self.name, "faq" | "rate" | "route"))
+    }
+
+    /// True if no site is valid without it.
+    pub(super) fn is_required(&self) -> bool {
+        matches!(self.name, "cluster" | "tenant")
+    }
+
     /// Resolves `KEY`, or `KEY.ENTRY` of a table.
     pub(super) fn key<'p>(&self, path: &'p str) -> Result<(&Key, Option<&'p str>), OperatorError> {
         let (name, entry) = path
             .split_once('.')
             .map_or((path, None), |(name, entry)| (name, Some(entry)));
-        if self.identity_keys().contains(&name) {
+        if self.is_fixed(name) {
             let what = format!("`{name}` identifies the {} and cannot be set", self.name);
             return Err(invalid(what, "add a new one, and remove the old one"));
         }
@@ -123,6 +148,19 @@ impl Section {
 }
 
 impl Key {
+    pub(super) fn info(&self, choices: Vec<String>) -> SiteKeyInfo {
+        SiteKeyInfo {
+            name: self.name.to_owned(),
+            kind: self.kind.clone(),
+            default: self.default.clone(),
+            choices,
+            description: self.description.to_owned(),
+            example: self.example.to_owned(),
+            required: self.is_required,
+            alternatives: self.excludes.iter().map(ToString::to_string).collect(),
+        }
+    }
+
     /// The values of an enumeration or flag.
     pub(super) fn choices(&self) -> Vec<String> {
         if self.example.parse::<bool>().is_ok() {

@@ -302,3 +302,94 @@ fn an_unassigned_agent_with_voicemail_cannot_be_claimed() {
         assert_eq!(result.is_ok(), is_permitted, "{line}");
     }
 }
+
+#[test]
+fn outcomes_need_an_unscoped_supervisor() {
+    let read = run(&Editor::default(), "create outcome sale").expect("permitted");
+    assert_eq!(read.site.workplace.outcomes, ["sale"]);
+    let refused = run(&sales(), "create outcome sale").err();
+    assert_eq!(refused.map(|fault| fault.code), Some(code::FORBIDDEN));
+}
+
+#[test]
+fn history_shows_only_what_the_editor_may_read() {
+    for (line, expected, is_in_scope) in [
+        (
+            "update queue sales ring_s=9",
+            "~ queue sales: ring_s unset → 9",
+            true,
+        ),
+        (
+            "update queue main ring_s=9",
+            "~ queue main: ring_s 5 → 9",
+            false,
+        ),
+        (
+            "update mailbox 2001 pin=8642",
+            "~ mailbox 2001: pin *** → ***",
+            false,
+        ),
+    ] {
+        let drafts = [
+            open(&original()),
+            open(&run(&admin(), line).expect("valid")),
+        ];
+        let [all, scoped] = [admin(), sales()].map(|editor| {
+            let [old, new] = drafts
+                .each_ref()
+                .map(|draft| editor.settings(draft).expect("readable"));
+            changes::changes(&old, &new)
+        });
+        assert!(all.iter().any(|line| line == expected), "{all:?}");
+        assert_eq!(scoped.len(), usize::from(is_in_scope), "{scoped:?}");
+    }
+}
+
+/// Uses only what a form has: the catalogue, and values as text.
+#[test]
+fn every_section_can_be_listed_edited_removed_and_added() {
+    use crate::reference::tests::{example, files};
+    let files = files();
+    let parse = |text: &str| {
+        crate::read_with_imports("site.toml", text, &files, &ImportedExtensions::new())
+    };
+    let read = parse(&example()).expect("valid");
+    let sections = admin().sections();
+    assert_eq!(sections.len(), schema::sections().len());
+    for section in sections {
+        let kind = section.name.as_str();
+        let list = |draft: &Draft| admin().list(draft, 1, kind, None).expect(kind);
+        let mut draft = open(&read);
+        let before = list(&draft);
+        let object = before.objects.first().expect(kind);
+        let edit = |op, name: &str| SiteEdit {
+            op,
+            section: kind.to_owned(),
+            name: name.to_owned(),
+            values: before
+                .keys
+                .iter()
+                .filter(|key| object.values.contains_key(&key.name))
+                .map(|key| (key.name.clone(), key.example.as_str().into()))
+                .collect(),
+        };
+        draft
+            .apply(&edit(EditOp::Update, &object.name), &Files::new())
+            .expect(kind);
+        if section.can_remove {
+            draft
+                .apply(&edit(EditOp::Delete, &object.name), &Files::new())
+                .expect(kind);
+            assert!(!list(&draft).objects.contains(object), "{kind}");
+            let name = if object.name.starts_with('#') {
+                ""
+            } else {
+                object.name.as_str()
+            };
+            draft
+                .apply(&edit(EditOp::Create, name), &Files::new())
+                .expect(kind);
+        }
+        assert_eq!(list(&draft).objects, before.objects, "{kind}");
+    }
+}

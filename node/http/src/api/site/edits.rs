@@ -33,6 +33,10 @@ const FILE: &str = "site.toml";
 /// Serialises this node's edits: each holds the site's files in memory, and only one per version can succeed.
 static EDITING: Mutex<()> = Mutex::const_new(());
 
+pub async fn list_sections(Bypass(context): Bypass) -> JsonResult<Vec<api::SiteSection>> {
+    Ok(Json(editor(&context)?.sections()))
+}
+
 pub async fn list_objects(
     Bypass(context): Bypass,
     Path(section): Path<String>,
@@ -332,7 +336,11 @@ async fn list(
 }
 
 /// Opens a version with its extension tables.
-async fn open(context: &NodeContext, site: &Arc<Site>, text: &str) -> Result<Draft, ApiError> {
+pub(super) async fn open(
+    context: &NodeContext,
+    site: &Arc<Site>,
+    text: &str,
+) -> Result<Draft, ApiError> {
     let (shared, text) = (Arc::clone(site), text.to_owned());
     let mut draft = blocking(context, move || Draft::new(shared, &text)).await?;
     for path in draft.table_paths() {
@@ -342,7 +350,7 @@ async fn open(context: &NodeContext, site: &Arc<Site>, text: &str) -> Result<Dra
     Ok(draft)
 }
 
-fn editor(context: &NodeContext) -> Result<Editor, ApiError> {
+pub(super) fn editor(context: &NodeContext) -> Result<Editor, ApiError> {
     let bearer = Principal::current()?;
     let is_client_admin = bearer.scope.is_client_admin();
     let (queues, client) = match bearer.scope {
@@ -363,7 +371,7 @@ fn editor(context: &NodeContext) -> Result<Editor, ApiError> {
 }
 
 /// Runs CPU-bound work off the runtime, and attributes a denial to the token.
-async fn blocking<T: Send + 'static>(
+pub(super) async fn blocking<T: Send + 'static>(
     context: &NodeContext,
     work: impl FnOnce() -> Result<T, OperatorError> + Send + 'static,
 ) -> Result<T, ApiError> {

@@ -4,6 +4,7 @@ pub mod check;
 pub mod edits;
 pub mod files;
 mod handovers;
+pub mod history;
 pub mod secret_history;
 pub mod versions;
 
@@ -11,12 +12,13 @@ routes! {
     site_apply => versions::upload,
     site_show => versions::current,
     site_check => check::check,
+    site_sections => edits::list_sections,
     site_list => edits::list_objects,
     site_get => edits::show_object,
     site_add => edits::create_object,
     site_set => edits::update_object,
     site_remove => edits::delete_object,
     site_edit => edits::edit_site,
-    site_history => versions::history,
+    site_history => history::list,
     site_rollback => versions::rollback,
 }

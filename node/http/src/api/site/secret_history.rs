@@ -8,6 +8,7 @@ use strowger_core::ids::{Extension, TenantId};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::scan::scan_all;
 use strowger_core::site::Site;
+use strowger_core::state::SiteRow;
 use strowger_core::state::engine::store::{
     EARLIER_SECRETS, account_secret, lookup_secret, parse_versioned_secret, secret_key,
     versioned_secret, webhook_secret,
@@ -80,6 +81,38 @@ pub(crate) fn secrets_to_restore(
     let present = present.map(|site| names(&site)).unwrap_or_default();
     let (secrets, changed) = kept.of_version(names(earlier), version);
     let changed = changed.iter().filter(|name| present.contains(*name));
+    let lines = describe(changed);
+    RestoredSecrets { secrets, lines }
+}
+
+/// Diff lines for the secrets that two versions both have, with different values.
+pub(super) fn changed_between(context: &NodeContext, old: &SiteRow, new: &SiteRow) -> Vec<String> {
+    let rows = context.cluster.rows();
+    let kept = Kept {
+        vault: &context.vault,
+        rows: &*rows,
+        tenant: &new.site.tenant,
+    };
+    let [before, after] = [old, new].map(|row| kept.aside_since(row.version));
+    let mut changed = &names(&old.site) & &names(&new.site);
+    changed.retain(|name| match (before.get(name), after.get(name)) {
+        (None, None) => false,
+        (Some((aside, sealed)), None) | (None, Some((aside, sealed))) => {
+            !kept.is_present(name, aside, sealed)
+        }
+        (Some(one), Some(other)) => {
+            one != other
+                && !kept.vault.is_same(
+                    kept.tenant,
+                    (&one.0, one.1.as_slice()),
+                    (&other.0, other.1.as_slice()),
+                )
+        }
+    });
+    describe(changed.iter())
+}
+
+fn describe<'n>(changed: impl Iterator<Item = &'n Extension>) -> Vec<String> {
     // Only extensions have names without blanks.
     let (others, extensions): (Vec<&Extension>, Vec<&Extension>) =
         changed.partition(|name| name.as_str().contains(' '));
@@ -91,7 +124,7 @@ pub(crate) fn secrets_to_restore(
     if !extensions.is_empty() {
         lines.push(format!("~ passwords of extensions {extensions} changed"));
     }
-    RestoredSecrets { secrets, lines }
+    lines
 }
 
 /// The names under which the secrets of a site are kept.

@@ -545,25 +545,7 @@ pub async fn current(
     Ok(Json(shown))
 }
 
-pub async fn history(Bypass(context): Bypass) -> JsonResult<Vec<api::SiteVersion>> {
-    let current = context.state.read().first_site().cloned();
-    let Some(current) = current else {
-        return Ok(Json(Vec::new()));
-    };
-    let rows = context.cluster.rows();
-    let list = tokio::task::spawn_blocking(move || {
-        let numbers = (1..=current.version).rev().take(limits::PAGE_MAX);
-        let stored = numbers.filter_map(|number| {
-            decode_row::<SiteRow>(&rows.get(Table::Site, &site_key(&current.site.tenant, number))?)
-        });
-        stored
-            .map(|row| version(&row, current.version, false))
-            .collect()
-    });
-    Ok(Json(list.await.map_err(|error| internal_error(&error))?))
-}
-
-fn version(row: &SiteRow, current: u64, with_text: bool) -> api::SiteVersion {
+pub(super) fn version(row: &SiteRow, current: u64, with_text: bool) -> api::SiteVersion {
     api::SiteVersion {
         version: row.version,
         applied_at: row.applied_at.rfc3339(),
@@ -575,6 +557,9 @@ fn version(row: &SiteRow, current: u64, with_text: bool) -> api::SiteVersion {
         },
         content: None,
         current: row.version == current,
+        author: None,
+        operation: None,
+        diff: None,
     }
 }
 

@@ -1,17 +1,34 @@
 //! What an editor may read: the objects in scope, their editable keys, and suggested values for forms.
 
-use strowger_api::{SiteKeyInfo, SiteObject, SiteObjects};
+use strowger_api::{SiteKeyInfo, SiteObject, SiteObjects, SiteSection};
 use strowger_core::site::Target;
 use strowger_platform::fault::OperatorError;
 
 use super::client_admin::is_owned;
 use super::scope::Scope;
 use super::{Editor, TARGET_KEYS, forbidden, is_delegated};
-use crate::edit::schema::{self, Key};
-use crate::edit::{Draft, identity, not_found};
+use crate::edit::changes::Settings;
+use crate::edit::schema::{self, Key, Section};
+use crate::edit::{Draft, Objects, identity, not_found};
 
 /// Suggestions per key; other values can still be entered.
 const CHOICES_MAX: usize = 200;
+
+/// The sections that keys of the same name refer to.
+const REFERENCED: [&str; 12] = [
+    "agent",
+    "campaign",
+    "case",
+    "client",
+    "hours",
+    "look_up",
+    "queue",
+    "scorecard",
+    "script",
+    "team",
+    "tier",
+    "trunk",
+];
 
 impl Editor {
     /// Lists a section of `version`, or only the object `name`.
@@ -26,29 +43,19 @@ impl Editor {
         name: Option<&str>,
     ) -> Result<SiteObjects, OperatorError> {
         let section = schema::section(section)?;
-        let client = self.administered_client(section.name);
-        if !self.is_admin && !is_delegated(section.name) && client.is_none() {
+        if !self.may_read(section.name) {
             return Err(forbidden(&format!("read {} settings", section.name)));
         }
         let scope = Scope::new(self, draft)?;
         let wanted = name
             .map(|name| identity::normalise(section, &self.qualified_name(section.name, name)))
             .transpose()?;
-        let mut objects = Vec::new();
-        for (name, mut values) in draft.objects(section)? {
-            if wanted.as_ref().is_none_or(|wanted| *wanted == name)
-                && client.map_or_else(
-                    || scope.is_visible(section.name, &name),
-                    |client| is_owned(client, section.name, &name, &values),
-                )
-            {
-                if !self.is_admin {
-                    super::campaign_limits::show_effective(&mut values);
-                }
-                values.retain(|key, _| self.may_set(section.name, key));
-                objects.push(SiteObject { name, values });
-            }
-        }
+        let objects: Vec<SiteObject> = self
+            .visible_objects(&scope, draft, section)?
+            .into_iter()
+            .filter(|(name, _)| wanted.as_ref().is_none_or(|wanted| wanted == name))
+            .map(|(name, values)| SiteObject { name, values })
+            .collect();
         if let Some(name) = wanted.filter(|_| objects.is_empty()) {
             let is_in_scope = scope.is_visible(section.name, &name);
             return Err(if is_in_scope {
@@ -57,29 +64,124 @@ impl Editor {
                 forbidden(&format!("change {} {name}", section.name))
             });
         }
-        let keys = section.keys.iter().filter(|key| {
-            self.may_set(section.name, key.name) && !section.identity_keys().contains(&key.name)
-        });
-        let keys = keys.map(|key| SiteKeyInfo {
-            name: key.name.to_owned(),
-            kind: key.kind.clone(),
-            default: key.default.clone(),
-            choices: if section.name == "campaign" {
-                let names = scope
+        let keys = section
+            .keys
+            .iter()
+            .filter(|key| self.may_set(section.name, key.name) && !section.is_fixed(key.name));
+        let keys = keys.map(|key| {
+            let mut names = match section.name {
+                "campaign" => scope
                     .campaign_choices(key.name)
-                    .unwrap_or_else(|| key.choices());
-                names.into_iter().take(CHOICES_MAX).collect()
-            } else if is_delegated(section.name) {
-                choices(&scope, key)
-            } else {
-                key.choices()
-            },
+                    .unwrap_or_else(|| key.choices()),
+                name if is_delegated(name) => choices(&scope, key),
+                _ => key.choices(),
+            };
+            if names.is_empty() && self.queues.is_none() {
+                names = self.references(draft, key);
+            }
+            names.truncate(CHOICES_MAX);
+            key.info(names)
         });
         Ok(SiteObjects {
             version,
             keys: keys.collect(),
             objects,
+            section: self.describe(section),
         })
+    }
+
+    /// The sections in which the editor can change something.
+    pub fn sections(&self) -> Vec<SiteSection> {
+        let editable = schema::sections().iter().filter(|section| {
+            self.may_read(section.name)
+                && (self.queues.is_none()
+                    || section
+                        .keys
+                        .iter()
+                        .any(|key| self.may_set(section.name, key.name)))
+        });
+        editable.map(|section| self.describe(section)).collect()
+    }
+
+    /// All that the editor may read of a version.
+    ///
+    /// # Errors
+    /// An extension table is unreadable.
+    pub fn settings(&self, draft: &Draft) -> Result<Settings, OperatorError> {
+        let scope = Scope::new(self, draft)?;
+        let mut settings = Settings::default();
+        for section in schema::sections()
+            .iter()
+            .filter(|section| self.may_read(section.name))
+        {
+            settings.sections.insert(
+                section.name.to_owned(),
+                self.visible_objects(&scope, draft, section)?,
+            );
+        }
+        if self.is_admin {
+            settings.files.clone_from(&draft.site.files);
+        }
+        Ok(settings)
+    }
+
+    fn may_read(&self, section: &str) -> bool {
+        self.is_admin
+            || is_delegated(section)
+            || self.manages_outcomes(section)
+            || self.administered_client(section).is_some()
+    }
+
+    fn visible_objects(
+        &self,
+        scope: &Scope<'_>,
+        draft: &Draft,
+        section: &Section,
+    ) -> Result<Objects, OperatorError> {
+        let client = self.administered_client(section.name);
+        let mut objects = draft.objects(section)?;
+        objects.retain(|name, values| match client {
+            Some(client) => is_owned(client, section.name, name, values),
+            None => scope.is_visible(section.name, name),
+        });
+        for values in objects.values_mut().filter(|_| !self.is_admin) {
+            super::campaign_limits::show_effective(values);
+            values.retain(|key, _| self.may_set(section.name, key));
+        }
+        Ok(objects)
+    }
+
+    fn describe(&self, section: &Section) -> SiteSection {
+        let is_permitted = match section.name {
+            "number" => self.is_admin,
+            "queue" => self.queues.is_none(),
+            _ => true,
+        };
+        let name_key = section
+            .keys
+            .iter()
+            .find(|key| section.identity_keys().first() == Some(&key.name));
+        SiteSection {
+            name: section.name.to_owned(),
+            singleton: !section.is_list,
+            can_add: is_permitted && section.is_list,
+            can_remove: is_permitted && !section.is_required(),
+            name_key: name_key.map(|key| SiteKeyInfo {
+                required: !section.allows_unnamed(),
+                ..key.info(Vec::new())
+            }),
+        }
+    }
+
+    /// The objects of the section that a key is named after, such as the trunks for `trunk` and `trunks`.
+    fn references(&self, draft: &Draft, key: &Key) -> Vec<String> {
+        let name = REFERENCED
+            .iter()
+            .find(|name| key.name == **name || key.name.strip_suffix('s') == Some(**name));
+        let objects = name
+            .filter(|name| self.may_read(name))
+            .and_then(|name| draft.objects(schema::section(name).ok()?).ok());
+        objects.unwrap_or_default().into_keys().collect()
     }
 }
 

@@ -1,0 +1,189 @@
+//! Configuration history. Diffs are computed from the stored versions, and authors come from the audit log.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::Query;
+use strowger_api as api;
+use strowger_api::ops::SiteHistoryQuery;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::scan::scan_all;
+use strowger_core::security::access::AuditRow;
+use strowger_core::security::tenure::NameKind;
+use strowger_core::state::engine::store::site_key;
+use strowger_core::state::{SiteRow, decode_row};
+use strowger_service::NodeContext;
+use strowger_service::crm::customers::read_blocking;
+use strowger_service::error::ApiError;
+use strowger_service::named::JsonResult;
+use strowger_service::reader::Bypass;
+use strowger_service::security::principal::Principal;
+use strowger_site::edit::changes::{Settings, changes};
+use strowger_site::edit::policy::Editor;
+
+use super::{edits, secret_history, versions};
+use crate::limits;
+
+/// Each diff parses a site file.
+const DIFFS_MAX: usize = 20;
+
+/// A stored version.
+struct Version {
+    row: SiteRow,
+    /// What the token may read of it; empty unless diffs are requested.
+    settings: Settings,
+}
+
+struct History<'c> {
+    context: &'c Arc<NodeContext>,
+    active: Arc<SiteRow>,
+    editor: Editor,
+    with_diff: bool,
+}
+
+pub async fn list(
+    Bypass(context): Bypass,
+    Query(query): Query<SiteHistoryQuery>,
+) -> JsonResult<Vec<api::SiteVersion>> {
+    let Ok(active) = context.site_row() else {
+        return Ok(Json(Vec::new()));
+    };
+    let newest = query.before.map_or(active.version, |before| {
+        before.saturating_sub(1).min(active.version)
+    });
+    let with_diff = query.diff.unwrap_or(false);
+    let most = if with_diff {
+        DIFFS_MAX
+    } else {
+        limits::PAGE_MAX
+    };
+    let history = History {
+        context: &context,
+        active,
+        editor: edits::editor(&context)?,
+        with_diff,
+    };
+    let mut base = None;
+    if let Some(number) = query.base.filter(|_| with_diff) {
+        let found = history.load(number).await?;
+        base = Some(found.ok_or_else(|| ApiError::not_found(format!("site version {number}")))?);
+    }
+    let (mut list, mut next) = (Vec::new(), history.load(newest).await?);
+    for number in (1..=newest)
+        .rev()
+        .take(query.limit.unwrap_or(most).min(most))
+    {
+        let previous = history.load(number - 1).await?;
+        if let Some(version) = next {
+            list.push(
+                history
+                    .describe(version, base.clone().or(previous.clone()))
+                    .await?,
+            );
+        }
+        next = previous;
+    }
+    Ok(Json(list))
+}
+
+impl History<'_> {
+    async fn load(&self, number: u64) -> Result<Option<Arc<Version>>, ApiError> {
+        let key = site_key(&self.active.site.tenant, number);
+        let row = read_blocking(self.context, move |rows| {
+            decode_row::<SiteRow>(&rows.get(Table::Site, &key)?)
+        });
+        let Some(row) = row.await? else {
+            return Ok(None);
+        };
+        let mut settings = Settings::default();
+        if let Some(editor) = self.editor_at(&row).filter(|_| self.with_diff) {
+            let draft = edits::open(self.context, &row.site, &row.text).await?;
+            settings = edits::blocking(self.context, move || editor.settings(&draft)).await?;
+        }
+        Ok(Some(Arc::new(Version { row, settings })))
+    }
+
+    /// The token's scope in an earlier version, without the names that had another owner then.
+    fn editor_at(&self, row: &SiteRow) -> Option<Editor> {
+        let is_same = |kind: NameKind, name: &str| {
+            row.tenures.term_at(kind, name, u64::MAX)
+                == self.active.tenures.term_at(kind, name, u64::MAX)
+        };
+        let mut editor = self.editor.clone();
+        if let Some(queues) = &mut editor.queues {
+            queues.retain(|queue| {
+                self.editor.has_tenures && is_same(NameKind::Queue, queue.as_str())
+            });
+        }
+        let is_own = editor
+            .client
+            .as_ref()
+            .is_none_or(|client| editor.has_tenures && is_same(NameKind::Client, client.as_str()));
+        is_own.then_some(editor)
+    }
+
+    async fn describe(
+        &self,
+        version: Arc<Version>,
+        base: Option<Arc<Version>>,
+    ) -> Result<api::SiteVersion, ApiError> {
+        let (context, active) = (Arc::clone(self.context), self.active.version);
+        let (with_diff, is_admin) = (self.with_diff, self.editor.is_admin);
+        let (mut shown, entry) = read_blocking(self.context, move |rows| {
+            let mut shown = versions::version(&version.row, active, false);
+            if with_diff {
+                let none = Settings::default();
+                let mut lines = changes(
+                    base.as_ref().map_or(&none, |base| &base.settings),
+                    &version.settings,
+                );
+                if let Some(base) = base.filter(|_| is_admin) {
+                    lines.extend(secret_history::changed_between(
+                        &context,
+                        &base.row,
+                        &version.row,
+                    ));
+                }
+                shown.diff = Some(lines);
+            }
+            (shown, audit_entry(rows, &version.row))
+        })
+        .await?;
+        // Another author's name could be that of another client's user.
+        let own = Principal::current()?.name;
+        let entry = entry.filter(|entry| self.editor.queues.is_none() || entry.by == own);
+        (shown.author, shown.operation) = entry.map(|entry| (entry.by, entry.what)).unzip();
+        Ok(shown)
+    }
+}
+
+/// Finds the entry that was committed with a version. The log is in time order, so it is bisected.
+fn audit_entry(rows: &dyn RowsRead, version: &SiteRow) -> Option<AuditRow> {
+    // Entries up to `low` are older than the version, and those above `high` are not.
+    let (mut low, mut high) = (0, u64::MAX);
+    while low < high {
+        let middle = low + (high - low) / 2;
+        let next = rows
+            .scan(
+                Table::Audit,
+                &[],
+                Some(u64::to_be_bytes(middle).as_slice()),
+                1,
+            )
+            .pop();
+        match next.and_then(|(_, value)| decode_row::<AuditRow>(&value)) {
+            Some(entry) if entry.at < version.applied_at => low = middle + 1,
+            _ => high = middle,
+        }
+    }
+    let target = format!("version {}", version.version);
+    scan_all(
+        rows,
+        Table::Audit,
+        Vec::new(),
+        Some(u64::to_be_bytes(low).to_vec()),
+    )
+    .filter_map(|(_, value)| decode_row::<AuditRow>(&value))
+    .take_while(|entry| entry.at <= version.applied_at)
+    .find(|entry| entry.refused.is_none() && entry.on.split(':').next() == Some(target.as_str()))
+}
