@@ -123,7 +123,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $value | humanizePercentage }} abandonment rate in queue {{ $labels.queue }}"
-          description: "`strowger cdr list --gave-up --queue {{ $labels.queue }}` lists the abandoned calls."
+          description: "`strowger cdr list --abandoned --queue {{ $labels.queue }}` lists the abandoned calls."
 
       # Strangers.
       - alert: StrowgerPasswordsGuessed

@@ -184,7 +184,18 @@ pub enum Verb {
         #[command(subcommand)]
         verb: BanVerb,
     },
-    /// Test how a call would be routed
+    /// Inbound numbers (DIDs)
+    Number {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: super::site::section::SectionVerb,
+    },
+    /// Print a shell completion script
+    Completions {
+        /// Shell
+        shell: super::completions::Shell,
+    },
+    /// Outbound routes; test how a call would be routed
     Route {
         /// The subcommand.
         #[command(subcommand)]

@@ -1,17 +1,15 @@
 //! The documents name no command of `strowger` that it does not know.
 
-use clap::Parser;
 use clap::error::ErrorKind;
 use strowger_tests::commands;
-
-use super::args::Args;
 
 #[test]
 fn commands_in_the_documents_can_be_parsed() {
     let all = commands::documented("strowger");
     assert!(all.len() > 100, "only {} were found", all.len());
+    let mut command = super::help::command();
     let wrong = all.into_iter().filter_map(|one| {
-        let error = Args::try_parse_from(&one.words).err()?;
+        let error = command.try_get_matches_from_mut(&one.words).err()?;
         let is_fine = match error.kind() {
             ErrorKind::DisplayHelp => true,
             ErrorKind::MissingRequiredArgument

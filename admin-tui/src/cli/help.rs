@@ -7,10 +7,10 @@ use clap::CommandFactory;
 use super::args::Args;
 
 const GROUPS: [(&str, &str); 9] = [
-    ("Getting started", "login logout console site"),
+    ("Getting started", "login logout console site completions"),
     (
         "PBX",
-        "call extension phone registration trunk route voicemail fax blocklist",
+        "call extension phone registration trunk number route voicemail fax blocklist",
     ),
     ("IVR", "ivr canary hours lookup say"),
     (
@@ -35,7 +35,7 @@ const GROUPS: [(&str, &str); 9] = [
 
 /// The argument parser. Shell completion and the man page read the block from `Commands:` to the next blank line.
 pub fn command() -> clap::Command {
-    let command = Args::command();
+    let command = super::grammar::apply(Args::command());
     let mut list = String::new();
     for (title, names) in GROUPS {
         let _ = writeln!(list, " {title}:");

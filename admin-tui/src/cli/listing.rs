@@ -12,7 +12,7 @@ use super::Session;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, Shape, shape};
-use crate::text::sanitise;
+use crate::text::{natural_key, sanitise};
 
 /// The order of a list, and how long it is shown.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -34,6 +34,28 @@ pub struct GenericListArgs {
     /// Order and time.
     #[command(flatten)]
     pub order: ListDisplayArgs,
+}
+
+/// Selects rows by their start time.
+#[derive(Debug, clap::Args)]
+pub struct TimeRange {
+    /// Earliest start: today, yesterday, 2026-11-22, or 10m for ten minutes ago
+    #[arg(long, value_name = "TIME")]
+    from: Option<String>,
+    /// Latest start (exclusive)
+    #[arg(long, value_name = "TIME")]
+    to: Option<String>,
+}
+
+impl TimeRange {
+    /// The query parameters.
+    pub fn query(&self) -> [(&'static str, Option<String>); 2] {
+        let time = |text: &str| super::call::cdr::resolve_time(text, jiff::Timestamp::now());
+        [
+            ("from", self.from.as_deref().map(time)),
+            ("to", self.to.as_deref().map(time)),
+        ]
+    }
 }
 
 /// The states that a word means.
@@ -105,6 +127,9 @@ pub struct AgentListArgs {
     /// Filter by queue name or prefix
     #[arg(long, value_name = "NAME")]
     pub queue: Option<String>,
+    /// Filter by team
+    #[arg(long, value_name = "NAME")]
+    pub team: Option<String>,
     /// Filter by state, such as ready or talking
     #[arg(long, value_name = "STATE", value_parser = agent_state)]
     pub state: Option<StateFilter>,
@@ -138,9 +163,20 @@ pub struct CallListArgs {
 
 /// Lists agents.
 pub fn agents(session: &Session, asked: &AgentListArgs) -> Result<Exit, Failure> {
-    let is_meant = |one: &Value| asked.state.as_ref().is_none_or(|state| state.has(one));
+    let is_meant = |one: &Value| {
+        let team = one["team"].as_str().unwrap_or_default();
+        asked
+            .team
+            .as_ref()
+            .is_none_or(|name| name.eq_ignore_ascii_case(team))
+            && asked.state.as_ref().is_none_or(|state| state.has(one))
+    };
+    let mut order = asked.order.clone();
+    if session.output == render::Output::Table && render::terminal_width().is_some() {
+        order.sort.get_or_insert_with(|| "id".to_owned());
+    }
     let request = ops::agent_list().params(&[("queue", asked.queue.clone())]);
-    list(session, (request, &shape::AGENT), &asked.order, is_meant)
+    list(session, (request, &shape::AGENT), &order, is_meant)
 }
 
 /// Lists live calls.
@@ -384,7 +420,7 @@ fn compare(one: &Value, other: &Value) -> Ordering {
     match (one.as_f64(), other.as_f64()) {
         (Some(one), Some(other)) => one.total_cmp(&other),
         _ => match (one.as_str(), other.as_str()) {
-            (Some(one), Some(other)) => one.cmp(other),
+            (Some(one), Some(other)) => natural_key(one).cmp(&natural_key(other)),
             _ => one.to_string().cmp(&other.to_string()),
         },
     }

@@ -4,6 +4,7 @@ mod acd;
 mod args;
 mod call;
 mod cluster;
+mod completions;
 mod confirm;
 mod conversation;
 mod crm;
@@ -11,6 +12,7 @@ mod desktop;
 #[cfg(test)]
 mod documents;
 mod fax;
+mod grammar;
 mod help;
 mod ivr;
 mod listing;
@@ -38,7 +40,7 @@ use std::cell::OnceCell;
 use std::ffi::OsString;
 use std::time::Duration;
 
-use clap::{CommandFactory, FromArgMatches};
+use clap::{ArgMatches, CommandFactory, FromArgMatches};
 use jiff::tz::TimeZone;
 use serde_json::Value;
 use strowger_api::ops::{self, Request};
@@ -72,9 +74,8 @@ pub struct Session {
 /// Runs the command line; prints its answer or its failure.
 pub fn main(line: impl Iterator<Item = OsString>) -> Exit {
     let line: Vec<OsString> = line.collect();
-    let matches = help::command().try_get_matches_from(&line);
-    let mut args = match matches.and_then(|matches| Args::from_arg_matches(&matches)) {
-        Ok(args) => args,
+    let (mut args, matches) = match parse(&line) {
+        Ok(parsed) => parsed,
         Err(error) if !error.use_stderr() => {
             return printed(render::print(&error.to_string()));
         }
@@ -91,13 +92,18 @@ pub fn main(line: impl Iterator<Item = OsString>) -> Exit {
         args.output = Output::Json;
     }
     let output = args.output;
-    match run(args) {
+    match run(args, &line, &matches) {
         Ok(exit) => exit,
         Err(failure) => failed(output, &failure),
     }
 }
 
-fn run(mut args: Args) -> Result<Exit, Failure> {
+fn parse(line: &[OsString]) -> Result<(Args, ArgMatches), clap::Error> {
+    let matches = help::command().try_get_matches_from(line)?;
+    Ok((Args::from_arg_matches(&matches)?, matches))
+}
+
+fn run(mut args: Args, line: &[OsString], matches: &ArgMatches) -> Result<Exit, Failure> {
     if args.api.is_empty() {
         args.api = files::default_nodes();
     }
@@ -107,6 +113,13 @@ fn run(mut args: Args) -> Result<Exit, Failure> {
         token: args.token_file,
         ca: args.ca_file,
     };
+    let today = || {
+        let zone = session(&api, &given, (output, timeout))?.try_zone()?;
+        Ok(jiff::Timestamp::now().to_zoned(zone).date())
+    };
+    if let Some(line) = grammar::period::translate(line, matches, today)? {
+        args.verb = parse(&line).map_err(|error| misused(&error))?.0.verb;
+    }
     let client = OnceCell::new();
     let done = carry_out(args.verb, (output, &given), || {
         let session = session(&api, &given, (output, timeout))?;
@@ -134,6 +147,8 @@ fn carry_out(
         Verb::Console(wanted) => console::run(session()?.client, &wanted).map(|()| Exit::Done),
         Verb::Events { from, limit } => operations::events::run(&session()?, &from, limit),
         Verb::Explain { code } => operations::error_page::run(output, &code),
+        Verb::Completions { shell } => print(&completions::script(shell)),
+        Verb::Number { verb } => site::section::run(&session()?, "number", None, verb),
         Verb::Doctor => operations::doctor::run(&session()?),
         Verb::Node { verb } => cluster::node::run(&session()?, verb),
         Verb::Agent { verb: None } => crate::agent::run(session()?.client).map(|()| Exit::Done),
@@ -296,6 +311,10 @@ impl Session {
 
     /// The time zone of the site. Without an answer times stay in UTC, and say so.
     fn zone(&self) -> TimeZone {
+        self.try_zone().unwrap_or(TimeZone::UTC)
+    }
+
+    fn try_zone(&self) -> Result<TimeZone, Failure> {
         let response = match self.client.call(ops::cluster_show().json()) {
             // Agents may not read the cluster.
             Err(Failure::Answered {
@@ -303,10 +322,10 @@ impl Session {
             }) => self.client.call(ops::session_show().json()),
             other => other,
         };
-        let body = response.unwrap_or_default();
+        let body = response?;
         let zone = body.get("timezone").and_then(Value::as_str);
         let zone = zone.and_then(|name| TimeZone::get(name).ok());
-        zone.unwrap_or(TimeZone::UTC)
+        Ok(zone.unwrap_or(TimeZone::UTC))
     }
 
     /// Prints one item.

@@ -70,7 +70,7 @@ pub fn run(session: &Session, args: SearchArgs) -> Result<Exit, Failure> {
         listing::warn_truncated(
             session.output,
             last,
-            "for older results, raise --last or use --to",
+            "for older results, raise --limit or use --to",
         );
     }
     session.localise(&shape::SEARCH_HIT, &mut rows);

@@ -7,6 +7,7 @@ mod csv;
 mod result_set;
 mod shapes;
 mod table;
+mod terminal;
 
 use std::io::{self, Write};
 
@@ -15,6 +16,7 @@ use serde_json::Value;
 pub use result_set::result_set;
 pub use shapes::{Shape, shape};
 pub use table::{Align, cell, localise};
+pub use terminal::width as terminal_width;
 
 use crate::error::{self, Failure};
 use crate::text;

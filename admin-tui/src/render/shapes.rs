@@ -211,7 +211,8 @@ shapes! {
         csv ["extension" "contact" "transport" "node" "expires_at"];
     /// An agent.
     AGENT: ["AGENT" "id", "NAME" "name", "EXTENSION" "extension", "STATE" "state",
-        "REASON" "reason", "SINCE" "since_at", "CALLS" "calls", "CALL" "call", "QUEUES" "queues"],
+        "REASON" "reason", "SINCE" "since_at", "CALLS" "calls", "CALL" "call", "QUEUES" "queues",
+        "TEAM" "team"],
         csv ["id" "extension" "state" "reason" "since_at" "calls" "call" "queues" "name"];
     /// A queue.
     QUEUE: ["QUEUE" "name", "STRATEGY" "strategy", "WAITING" "waiting",

@@ -4,6 +4,7 @@ use jiff::tz::TimeZone;
 use serde_json::Value;
 
 use super::shapes::{Shape, shape};
+use super::terminal;
 use crate::text;
 
 /// The alignment of a cell.
@@ -41,9 +42,10 @@ pub fn list(shape: &Shape, items: &[Value]) -> String {
     if items.is_empty() {
         return "none\n".to_owned();
     }
-    // A site that uses no encryption is not told so in each line.
-    let is_needless =
-        |field: &str| field == "encrypted" && items.iter().all(|item| item[field].is_null());
+    // A site that uses no encryption or teams is not told so in each line.
+    let is_needless = |field: &str| {
+        matches!(field, "encrypted" | "team") && items.iter().all(|item| item[field].is_null())
+    };
     let columns = shape.table.iter().filter(|(_, field)| !is_needless(field));
     let columns: Vec<_> = columns.collect();
     let heads: Vec<String> = columns.iter().map(|(head, _)| (*head).to_owned()).collect();
@@ -59,7 +61,11 @@ pub fn list(shape: &Shape, items: &[Value]) -> String {
         });
         rows.push(cells.collect());
     }
-    layout(&rows, &aligns)
+    let fields: Vec<&str> = columns.iter().map(|(_, field)| *field).collect();
+    match terminal::width() {
+        Some(width) => terminal::list(&fields, &rows, &aligns, width),
+        None => layout(&rows, &aligns),
+    }
 }
 
 /// A field of an item in a list. For a live call, people read the parties that are in it now.
@@ -85,6 +91,12 @@ pub fn one(shape: &Shape, item: &Value) -> String {
     let further = fields
         .iter()
         .filter(|(field, _)| !shape.csv.contains(&field.as_str()));
+    let width = terminal::width();
+    let label = |field: &str| {
+        width
+            .and(terminal::label(field))
+            .map_or_else(|| label(field), str::to_owned)
+    };
     let mut lines = Vec::new();
     let mut parts = String::new();
     for (field, value) in known.chain(further) {
@@ -96,6 +108,9 @@ pub fn one(shape: &Shape, item: &Value) -> String {
             }
             _ => lines.push(vec![label(field), cell(field, value)]),
         }
+    }
+    if let Some(width) = width {
+        lines = terminal::pairs(&lines, width);
     }
     layout(&lines, &[Align::Left, Align::Left]) + &parts
 }

@@ -32,7 +32,7 @@ const ALARMS: [(&str, &str, &str); 3] = [
     (
         "customers",
         "impossible phone numbers of customers",
-        "correct them with `strowger customer edit`, or import the customers again",
+        "correct them with `strowger customer set`, or import the customers again",
     ),
     (
         "dnc-corrected",

@@ -6,6 +6,7 @@ pub mod erlang;
 pub mod forecast;
 pub mod limits;
 pub mod local_time;
+pub mod period;
 pub mod series;
 pub mod shifts;
 

@@ -1,21 +1,16 @@
 //! Reporting periods: whole days in the tenant's time zone, named as people name them.
 
-use jiff::civil::{Date, ISOWeekDate, Weekday};
+use jiff::Timestamp;
+use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use jiff::{Span, Timestamp};
 use strowger_core::time::TimeMs;
+pub use strowger_planning::period::FORMS;
 
-/// The accepted forms, for error messages.
-pub const FORMS: &str = "today, yesterday, this-week, last-week, this-month, last-month, this-year, last-year, \
-    7d, 2026-11-22, 2026-W47, 2026-11 or 2026-11-01..2026-11-15";
-
-/// The start and the exclusive end of a period in one of the [`FORMS`]. Weeks start on Monday, `7d` includes
-/// today, and a range includes both ends.
+/// The start and the exclusive end of a period in one of the [`FORMS`].
 pub fn parse(text: &str, now: TimeMs, zone: &TimeZone) -> Option<(TimeMs, TimeMs)> {
     let now = Timestamp::from_millisecond(i64::try_from(now.0).ok()?).ok()?;
     let today = now.to_zoned(zone.clone()).date();
-    let (first, last) = text.split_once("..").unwrap_or((text, text));
-    let (first, last) = (days(first, today)?.0, days(last, today)?.1);
+    let (first, end) = strowger_planning::period::parse(text, today)?;
     let start = |day: Date| {
         let ms = day
             .to_zoned(zone.clone())
@@ -24,51 +19,7 @@ pub fn parse(text: &str, now: TimeMs, zone: &TimeZone) -> Option<(TimeMs, TimeMs
             .as_millisecond();
         u64::try_from(ms).ok().map(TimeMs)
     };
-    (first <= last).then_some((start(first)?, start(last.tomorrow().ok()?)?))
-}
-
-/// The first and last day of a period.
-fn days(text: &str, today: Date) -> Option<(Date, Date)> {
-    let shift = |day: Date, by: i64| day.checked_add(Span::new().try_days(by).ok()?).ok();
-    let week = |day: Date| {
-        let monday = shift(day, -i64::from(day.weekday().to_monday_zero_offset()))?;
-        Some((monday, shift(monday, 6)?))
-    };
-    let single = |day: Date| Some((day, day));
-    let month = |day: Date| Some((day.first_of_month(), day.last_of_month()));
-    let year = |day: Date| Some((day.first_of_year(), day.last_of_year()));
-    let text = text.trim().to_lowercase().replace([' ', '_'], "-");
-    match text.as_str() {
-        "today" => single(today),
-        "yesterday" => single(shift(today, -1)?),
-        "tomorrow" => single(shift(today, 1)?),
-        "next-week" => week(shift(today, 7)?),
-        "next-month" => month(shift(today.last_of_month(), 1)?),
-        "this-week" => week(today),
-        "last-week" => week(shift(today, -7)?),
-        "this-month" => month(today),
-        "last-month" => month(shift(today.first_of_month(), -1)?),
-        "this-year" => year(today),
-        "last-year" => year(shift(today.first_of_year(), -1)?),
-        text => {
-            if let Some(count) = text.strip_suffix('d') {
-                return Some((
-                    shift(today, 1 - i64::from(count.parse::<u16>().ok()?))?,
-                    today,
-                ));
-            }
-            if let Some((year, number)) = text.split_once("-w") {
-                let monday =
-                    ISOWeekDate::new(year.parse().ok()?, number.parse().ok()?, Weekday::Monday);
-                return week(monday.ok()?.date());
-            }
-            match text.len() {
-                7 => month(format!("{text}-01").parse().ok()?),
-                10 => single(text.parse().ok()?),
-                _ => None,
-            }
-        }
-    }
+    Some((start(first)?, start(end)?))
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ pub enum CallbackVerb {
     /// List entries
     List(GenericListArgs),
     /// Cancel a callback, even while it is being dialled
+    #[command(visible_alias = "remove")]
     Cancel {
         /// Callback ID
         id: String,
@@ -22,7 +23,7 @@ pub enum CallbackVerb {
     #[command(visible_alias = "abandoned")]
     Unreached(GenericListArgs),
     /// Queue a callback for an abandoned call
-    #[command(visible_alias = "add")]
+    #[command(name = "add", alias = "take")]
     Take {
         /// Call ID, as shown by `callback abandoned`
         caller: String,

@@ -18,11 +18,12 @@ use crate::render::shape;
 #[derive(Debug, Subcommand)]
 pub enum OutageVerb {
     /// Start outage mode, or update the outage with the same filters
+    #[command(visible_alias = "add")]
     Start(StartArgs),
     /// List active outages with their calls and callbacks
     List(GenericListArgs),
     /// End outage mode; requested callbacks remain
-    #[command(visible_alias = "stop")]
+    #[command(visible_aliases = ["stop", "remove"])]
     End {
         /// Outage ID; optional if only one is active
         id: Option<String>,

@@ -5,6 +5,7 @@ mod compose;
 
 use std::path::PathBuf;
 
+use clap::builder::ArgPredicate::IsPresent;
 use serde_json::{Value, json};
 use strowger_api::{ConversationCommand, ConversationMessage, ops};
 
@@ -137,6 +138,7 @@ pub enum InteractionVerb {
     /// Remove messages from the problem list
     Dismiss(ProblemSelection),
     /// Permanently delete a conversation with its messages and attachments
+    #[command(name = "remove", alias = "delete")]
     Delete {
         /// Interaction ID
         id: String,
@@ -149,9 +151,15 @@ pub enum InteractionVerb {
 /// Selects conversations.
 #[derive(Debug, clap::Args)]
 pub struct Filter {
-    /// Filter by state
+    /// Filter by state; with a period, the default is all
     #[arg(long, default_value = "open", value_parser = STATES)]
+    #[arg(
+        default_value_if("from", IsPresent, "all"),
+        default_value_if("to", IsPresent, "all")
+    )]
     state: String,
+    #[command(flatten)]
+    range: listing::TimeRange,
     /// Filter by channel
     #[arg(long, value_parser = CHANNELS)]
     channel: Option<String>,
@@ -328,9 +336,12 @@ fn list(session: &Session, filter: &Filter) -> Result<String, Failure> {
             ("before", last_id(&items).or_else(|| filter.before.clone())),
             ("limit", Some(PAGE.to_string())),
         ];
-        let page = session
-            .client
-            .call(ops::interaction_list().params(&query).json_items())?;
+        let page = session.client.call(
+            ops::interaction_list()
+                .params(&query)
+                .params(&filter.range.query())
+                .json_items(),
+        )?;
         let is_last = page.len() < PAGE;
         items.extend(page);
         if is_last {

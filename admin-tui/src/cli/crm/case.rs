@@ -54,6 +54,7 @@ pub enum CaseVerb {
         id: String,
     },
     /// Open a case
+    #[command(name = "add", alias = "open")]
     Open(Box<OpenArgs>),
     /// Reassign a case
     Assign {
@@ -94,6 +95,7 @@ pub enum CaseVerb {
         text: Vec<String>,
     },
     /// Edit a case: `subject`, `state`, `due`, `call_back`, `customer` or a field of its case type
+    #[command(name = "set", alias = "edit")]
     Edit {
         /// Case ID
         id: String,
@@ -130,6 +132,7 @@ pub enum CaseVerb {
     #[command(visible_alias = "types")]
     Kinds,
     /// Delete a case and its history
+    #[command(name = "remove", alias = "delete")]
     Delete {
         /// Case ID
         id: String,

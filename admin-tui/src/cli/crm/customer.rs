@@ -87,12 +87,21 @@ pub enum CustomerVerb {
         /// Customer ID or name
         id: String,
     },
+    /// Add a customer
+    Add {
+        /// Customer ID
+        id: String,
+        /// Fields, such as name="Anna Meyer" number=62345678
+        #[arg(value_name = "KEY=VALUE", required = true)]
+        changes: Vec<String>,
+    },
     /// Edit a customer: name, tier, tags, number, owner, client or a custom field
+    #[command(name = "set", alias = "edit")]
     Edit {
         /// Customer ID
         id: String,
         /// Create a new customer
-        #[arg(long)]
+        #[arg(long, hide = true)]
         new: bool,
         /// Update only if the current version matches
         #[arg(long, value_name = "N", conflicts_with = "new")]
@@ -172,6 +181,7 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
         CustomerVerb::Steps { client } => print_funnel(session, client),
         CustomerVerb::Fetch { number, crm } => fetch(session, number, crm),
         CustomerVerb::Show { id } => by_name(session, &id, |id| show(session, id)),
+        CustomerVerb::Add { id, changes } => edit(session, &id, true, None, &changes),
         CustomerVerb::Edit {
             id,
             new,

@@ -58,6 +58,7 @@ pub enum RecordVerb {
         changes: Vec<String>,
     },
     /// Delete a record and its history
+    #[command(name = "remove", alias = "delete")]
     Delete {
         /// Record type
         kind: String,

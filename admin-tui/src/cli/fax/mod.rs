@@ -35,6 +35,8 @@ pub enum FaxVerb {
     },
     /// List sent and received faxes, newest first
     List {
+        #[command(flatten)]
+        range: listing::TimeRange,
         /// Continue after this fax
         #[arg(long, value_name = "ID")]
         after: Option<String>,
@@ -80,10 +82,14 @@ pub fn run(session: &Session, verb: FaxVerb) -> Result<Exit, Failure> {
                 printed
             })
         }
-        FaxVerb::List { after, limit } => listing::print_paged(
+        FaxVerb::List {
+            range,
+            after,
+            limit,
+        } => listing::print_paged(
             session,
             PagedList {
-                request: ops::fax_list().json_items(),
+                request: ops::fax_list().params(&range.query()).json_items(),
                 cursor: "id",
                 after,
                 limit,

@@ -4,7 +4,7 @@ use clap::Subcommand;
 use strowger_api::ops;
 
 use crate::cli::Session;
-use crate::cli::site::edit::ObjectVerb;
+use crate::cli::site::section::{self, SectionVerb};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -35,7 +35,7 @@ pub enum FlowVerb {
         bot_data: Vec<String>,
     },
     #[command(flatten)]
-    Edit(ObjectVerb),
+    Section(SectionVerb),
 }
 
 /// Verbs of places where flows look something up.
@@ -62,7 +62,7 @@ pub fn flow(session: &Session, verb: FlowVerb) -> Result<Exit, Failure> {
             bot,
             bot_data,
         } => (name, keys, at, from, silent, bot, bot_data),
-        FlowVerb::Edit(verb) => return crate::cli::site::edit::run_in(session, "menu", verb),
+        FlowVerb::Section(verb) => return section::run(session, "menu", Some("flow"), verb),
     };
     let bot_data = (!bot_data.is_empty()).then(|| bot_data.join(","));
     let query = [

@@ -84,6 +84,7 @@ pub enum LeadListVerb {
         separator: Option<Separator>,
     },
     /// Delete a list and its columns; attempted and finished leads remain as bare tasks
+    #[command(name = "remove", alias = "delete")]
     Delete {
         /// The list.
         #[command(flatten)]

@@ -52,7 +52,7 @@ pub enum TaskVerb {
         undo: bool,
     },
     /// Cancel a task, keeping its history
-    #[command(visible_alias = "cancel")]
+    #[command(name = "remove", alias = "drop", alias = "cancel")]
     Drop {
         /// Task ID
         id: String,

@@ -1,9 +1,10 @@
-//! `strowger route test`: how a call would be routed.
+//! `strowger route …`: outbound routes, and how a call would be routed.
 
 use clap::Subcommand;
 use strowger_api::ops;
 
 use crate::cli::Session;
+use crate::cli::site::section::{self, SectionVerb};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -20,11 +21,16 @@ pub enum RouteVerb {
         #[arg(long, value_name = "TIME")]
         at: Option<String>,
     },
+    #[command(flatten)]
+    Section(SectionVerb),
 }
 
-/// Shows the way that a call would take.
+/// Runs a subcommand.
 pub fn route(session: &Session, verb: RouteVerb) -> Result<Exit, Failure> {
-    let RouteVerb::Test { from, to, at } = verb;
+    let (from, to, at) = match verb {
+        RouteVerb::Test { from, to, at } => (from, to, at),
+        RouteVerb::Section(verb) => return section::run(session, "route", None, verb),
+    };
     let query = [("from", Some(from)), ("to", Some(to)), ("at", at)];
     session.show(ops::route_test().params(&query), &shape::ROUTE_TEST)
 }

@@ -38,7 +38,7 @@ pub enum BanVerb {
         reason: Option<String>,
     },
     /// Lift a ban; further abuse triggers a new one
-    #[command(visible_alias = "remove")]
+    #[command(name = "remove", alias = "lift")]
     Lift {
         /// IP address or network, as shown by `ban list`
         source: String,

@@ -18,6 +18,7 @@ use crate::render::{self, Output, shape};
 #[derive(Debug, Subcommand)]
 pub enum TokenVerb {
     /// Create a token; its secret is shown only once
+    #[command(name = "add", alias = "create")]
     Create {
         /// Token role
         #[arg(long, value_name = "ROLE", value_parser = ["admin", "supervisor", "agent", "reader", "user"])]
@@ -44,6 +45,7 @@ pub enum TokenVerb {
     /// List tokens, without their secrets
     List,
     /// Revoke a token immediately on all nodes
+    #[command(visible_alias = "remove")]
     Revoke {
         /// Token ID or name
         id: String,
@@ -188,10 +190,10 @@ pub fn audit(session: &Session, asked: &AuditArgs) -> Result<Exit, Failure> {
     if more && asked.last.is_none() {
         match session.output {
             Output::Json => {
-                crate::cli::listing::warn_truncated(Output::Json, None, "use --last N for more")
+                crate::cli::listing::warn_truncated(Output::Json, None, "use --limit N for more")
             }
             Output::Table | Output::Csv => {
-                eprintln!("showing the latest {wanted}; use --last N for more")
+                eprintln!("showing the latest {wanted}; use --limit N for more")
             }
         }
     }

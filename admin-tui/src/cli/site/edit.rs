@@ -67,6 +67,7 @@ pub enum ObjectVerb {
 #[derive(Debug, clap::Subcommand)]
 pub enum EditVerb {
     /// Show the settings that you may change
+    #[command(visible_alias = "list")]
     Get {
         /// Section, such as agent, extension, queue, number, hours, holiday or menu
         section: String,
@@ -308,7 +309,7 @@ pub fn setting_text(value: &Value) -> String {
     }
 }
 
-fn get(session: &Session, section: &str, name: Option<&str>) -> Result<Exit, Failure> {
+pub(super) fn get(session: &Session, section: &str, name: Option<&str>) -> Result<Exit, Failure> {
     let found: SiteObjects = session.client.call(objects_request(section, name))?;
     if session.output == Output::Json {
         return session.print(&render::json(&json!(found)));

@@ -8,6 +8,7 @@ pub mod explain;
 pub mod export;
 pub mod generate;
 pub mod prompt_sets;
+pub mod section;
 
 use std::collections::BTreeMap;
 use std::fs::File;

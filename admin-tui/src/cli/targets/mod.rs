@@ -76,7 +76,7 @@ pub struct CallsArgs {
     #[arg(long, value_name = "TIME")]
     to: Option<String>,
     /// Maximum number of calls; 100 by default
-    #[arg(long, value_name = "N", visible_alias = "limit")]
+    #[arg(long, value_name = "N")]
     last: Option<usize>,
     /// Continue a list at this cursor
     #[arg(long, value_name = "CURSOR")]

@@ -29,22 +29,16 @@ pub struct AgentPeriod {
     /// Filter by agent ID, name or prefix
     #[arg(long, value_name = "AGENT")]
     agent: Option<String>,
-    /// Earliest start: today, yesterday, 2026-11-22, or 10m for ten minutes ago
-    #[arg(long, value_name = "TIME")]
-    from: Option<String>,
-    /// Latest start (exclusive)
-    #[arg(long, value_name = "TIME")]
-    to: Option<String>,
+    #[command(flatten)]
+    range: super::listing::TimeRange,
 }
 
 impl AgentPeriod {
     pub(super) fn query(self) -> Vec<(&'static str, Option<String>)> {
-        let time = |text: String| super::call::cdr::resolve_time(&text, jiff::Timestamp::now());
-        vec![
-            ("agent", self.agent),
-            ("from", self.from.map(time)),
-            ("to", self.to.map(time)),
-        ]
+        [("agent", self.agent)]
+            .into_iter()
+            .chain(self.range.query())
+            .collect()
     }
 }
 

@@ -149,7 +149,7 @@ fn search(session: &Session, search: Search) -> Result<Exit, Failure> {
         listing::warn_truncated(
             session.output,
             search.last,
-            "for older transcripts, raise --last or use --to",
+            "for older transcripts, raise --limit or use --to",
         );
     }
     session.localise(&shape::TRANSCRIPT, &mut rows);

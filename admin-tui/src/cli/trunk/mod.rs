@@ -5,6 +5,7 @@ use strowger_api::{Action, ops};
 
 use super::Session;
 use super::listing::{self, GenericListArgs};
+use super::site::edit::{self, ObjectVerb};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -38,6 +39,8 @@ pub enum TrunkVerb {
         /// Name in the site configuration
         name: String,
     },
+    #[command(flatten)]
+    Edit(ObjectVerb),
 }
 
 /// Runs a verb of trunks.
@@ -46,6 +49,7 @@ pub fn trunk(session: &Session, verb: TrunkVerb) -> Result<Exit, Failure> {
         TrunkVerb::List(asked) => {
             listing::list_generic(session, (ops::trunk_list(), &shape::TRUNK), &asked)
         }
+        TrunkVerb::Edit(verb) => edit::run_in(session, "trunk", verb),
         TrunkVerb::Show { name } => session.show(ops::trunk_show(&name), &shape::TRUNK),
         TrunkVerb::Trace { name, form } => {
             super::call::ladder::show(session, ops::trunk_trace(&name), &form)

@@ -59,6 +59,7 @@ pub enum MailboxVerb {
         name: String,
     },
     /// Delete a message, or delete a greeting to restore the default
+    #[command(name = "remove", alias = "delete")]
     Delete {
         /// Message or greeting ID
         id: String,

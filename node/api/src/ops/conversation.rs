@@ -122,6 +122,10 @@ pub struct ConversationQuery {
     pub address: Option<String>,
     /// A conversation id: lists the others with the same customer or address, within its client.
     pub related: Option<String>,
+    /// The earliest start: `today`, `yesterday`, a date or an RFC 3339 time.
+    pub from: Option<String>,
+    /// The latest start, exclusive.
+    pub to: Option<String>,
     /// The last id of the previous page.
     pub before: Option<String>,
     /// The page size.

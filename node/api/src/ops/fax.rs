@@ -33,6 +33,10 @@ pub struct FaxEnvelope {
 /// A page of faxes.
 #[derive(Debug, Deserialize, IntoParams)]
 pub struct FaxQuery {
+    /// The earliest start: `today`, `yesterday`, a date or an RFC 3339 time.
+    pub from: Option<String>,
+    /// The latest start, exclusive.
+    pub to: Option<String>,
     /// The last id of the previous page.
     pub after: Option<String>,
     /// The page size.

@@ -1,15 +1,17 @@
 //! Conversations and their messages.
 
 use std::cmp::Reverse;
+use std::ops::Range;
 use std::time::Duration;
 
 use strowger_analytics::search::{Collection, Query};
 use strowger_api as api;
 use strowger_core::conversation::{
-    Attachment, AttachmentRow, ConversationAction, ConversationRow, Medium, Message, MessageId,
-    MessageSender, OutboundMessage, WakeTopic, read,
+    Attachment, AttachmentRow, CloseReason, ConversationAction, ConversationRow, Medium, Message,
+    MessageId, MessageSender, OutboundMessage, WakeTopic, read,
 };
 use strowger_core::ids::{AgentId, InteractionId};
+use strowger_core::time::TimeMs;
 use strowger_platform::fault::code;
 use strowger_platform::masking::HIDDEN;
 use tokio::time::{Instant, timeout_at};
@@ -212,10 +214,13 @@ impl Reader {
         &self,
         before: InteractionId,
         limit: usize,
+        started: Range<TimeMs>,
         closed: Option<Query>,
         is_selected: impl Fn(&ConversationRow) -> bool,
     ) -> Result<Vec<api::Conversation>, ApiError> {
-        let is_wanted = |row: &ConversationRow| self.reads_conversation(row) && is_selected(row);
+        let is_wanted = |row: &ConversationRow| {
+            started.contains(&row.started_at) && self.reads_conversation(row) && is_selected(row)
+        };
         let mut found: Vec<ConversationRow> = {
             let state = self.state();
             state
@@ -245,10 +250,16 @@ impl Reader {
         )
         .map(InteractionId)
         {
-            found.extend(
-                read::conversation(self.rows(), id)
-                    .filter(|row| row.closed().is_some() && is_wanted(row)),
-            );
+            let row = read::conversation(self.rows(), id);
+            // Lower IDs started before this one closed, unless it is backdated by an import.
+            if row
+                .as_ref()
+                .and_then(ConversationRow::closed)
+                .is_some_and(|(at, reason)| at < started.start && reason != CloseReason::Imported)
+            {
+                break;
+            }
+            found.extend(row.filter(|row| row.closed().is_some() && is_wanted(row)));
             if found.len() >= enough {
                 break;
             }

@@ -6,10 +6,13 @@ use strowger_api as api;
 use strowger_api::ops::{ConversationQuery, InboxQuery, ProblemQuery};
 use strowger_core::conversation::{CloseReason, ConversationRow, Medium, MessageId};
 use strowger_core::ids::{CaseId, InteractionId};
+use strowger_core::time::TimeMs;
 use strowger_service::crm::customers::page_limit;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 use strowger_service::search::{self, Field};
+
+use crate::api::call::cdrs::parse_time;
 
 const STATES: [&str; 12] = [
     "open", "closed", "all", "deferred", "waiting", "assigned", "offered", "active", "pending",
@@ -122,6 +125,8 @@ pub async fn list(
     Query(mut filter): Query<ConversationQuery>,
 ) -> Result<Json<Vec<api::Conversation>>, ApiError> {
     let (before, limit) = (check_filter(&filter)?, page_limit(filter.limit));
+    let from = parse_time(filter.from.as_deref(), &reader.zone())?.unwrap_or(TimeMs(0));
+    let to = parse_time(filter.to.as_deref(), &reader.zone())?.unwrap_or(TimeMs(u64::MAX));
     if filter.address.is_some() && !reader.mask.shows_numbers()
         || (filter.customer.is_some() || filter.related.is_some()) && reader.mask.hides_content()
     {
@@ -152,7 +157,7 @@ pub async fn list(
         let party = related.as_ref().map(|row| party_query(reader, row));
         let closed = with_closed
             .then(|| search::Query::all(party.into_iter().chain([index_query(reader, &filter)])));
-        reader.conversations(before, limit, closed, |row| {
+        reader.conversations(before, limit, from..to, closed, |row| {
             matches_filter(&filter, row) && related.as_ref().is_none_or(|to| is_related(row, to))
         })
     });

@@ -52,8 +52,8 @@ pub async fn list(
     reader: Reader,
     Query(page): Query<FaxQuery>,
 ) -> Result<Json<Vec<api::Fax>>, ApiError> {
-    let filter =
-        json!({ "state": "all", "channel": "fax", "before": page.after, "limit": page.limit });
+    let filter = json!({ "state": "all", "channel": "fax", "before": page.after, "limit": page.limit,
+        "from": page.from, "to": page.to });
     let filter =
         serde_json::from_value(filter).map_err(|error| ApiError(internal_error(&error)))?;
     let Json(found) = lists::list(reader.clone(), Query(filter)).await?;

@@ -33,7 +33,7 @@ pub async fn create(
     }
     let secret = generate_token_secret();
     let tenant = reader.tenant();
-    let spec = token_spec(wish, tenant, &secret, "see `strowger token create --help`")?;
+    let spec = token_spec(wish, tenant, &secret, "see `strowger token add --help`")?;
     reader.authorise_new(&spec)?;
     if (spec.is_client_admin || spec.is_client_agent()) && !reader.has_level(2) {
         let what = "a client's administrators and agents need feature level 2";

@@ -17,7 +17,7 @@ pub fn restore_hold(state: &State, work: &HeldWork) -> api::RestoreHold {
             let row = state.campaigns.get(&(tenant.clone(), name.clone()));
             (
                 row.map_or(0, |row| row.counts.remaining()),
-                "drop the tasks done since the backup: `task list`, `task drop`",
+                "remove the tasks done since the backup: `task list`, `task remove`",
             )
         }
         HeldWork::Account(tenant, id) => {

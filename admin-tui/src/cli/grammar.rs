@@ -1,0 +1,47 @@
+//! The rules that all commands share, applied to the whole clap tree: option spellings, verb synonyms and periods.
+
+pub mod period;
+#[cfg(test)]
+mod tests;
+
+use clap::{Arg, Command};
+
+/// Hidden synonyms of the standard verbs.
+const SYNONYMS: [(&str, &str); 3] = [("add", "create"), ("set", "edit"), ("remove", "delete")];
+
+/// Applies the rules to a command and its subcommands.
+pub fn apply(command: Command) -> Command {
+    let has_limit = option(&command, "limit").is_some();
+    let free: Vec<_> = SYNONYMS
+        .into_iter()
+        .filter(|(_, synonym)| command.find_subcommand(synonym).is_none())
+        .collect();
+    period::add_options(command.mut_args(|arg| respell(arg, has_limit))).mut_subcommands(|verb| {
+        let synonym = free.iter().find(|(name, _)| verb.get_name() == *name);
+        apply(verb.aliases(synonym.map(|(_, synonym)| *synonym)))
+    })
+}
+
+/// Gives an option its standard name, or hides it if another replaces it. Released spellings still parse.
+fn respell(arg: Arg, has_limit: bool) -> Arg {
+    match arg.get_long() {
+        Some("why") => arg.long("reason").alias("why"),
+        Some("gave-up") => arg.long("abandoned").alias("gave-up"),
+        Some("last") if !has_limit && !takes_time(&arg) => arg.long("limit").alias("last"),
+        Some("last" | "today" | "yesterday") => arg.hide(true),
+        _ => arg,
+    }
+}
+
+fn option<'c>(command: &'c Command, long: &str) -> Option<&'c Arg> {
+    command
+        .get_arguments()
+        .find(|arg| arg.get_long() == Some(long))
+}
+
+fn takes_time(arg: &Arg) -> bool {
+    arg.get_value_names()
+        .unwrap_or_default()
+        .iter()
+        .any(|name| name.as_str() == "TIME")
+}

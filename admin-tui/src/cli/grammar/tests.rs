@@ -1,0 +1,141 @@
+//! Walks the command tree, and compares new spellings with released ones.
+
+use std::ffi::OsString;
+
+use clap::FromArgMatches;
+
+use super::*;
+use crate::cli::args::Args;
+use crate::cli::help;
+
+const HISTORICAL: &str = "audit, case count, canary calls, cdr export, cdr list, fax list, interaction list, job list, \
+    query, queue log, recording list, report html, report run, review list, review scores, search, shift adherence, \
+    shift coverage, shift list, statement export, statement show, stats, target calls, target history, training list, \
+    training report, transcript search";
+
+fn walk(command: &Command, path: &str, visit: &mut impl FnMut(&str, &Command)) {
+    for verb in command.get_subcommands() {
+        let path = format!("{path} {}", verb.get_name());
+        visit(path.trim(), verb);
+        walk(verb, &path, visit);
+    }
+}
+
+/// The parsed command on Monday, 30 March 2026.
+fn parse(line: &str) -> Result<String, String> {
+    let line: Vec<OsString> = format!("strowger {line}")
+        .split(' ')
+        .map(OsString::from)
+        .collect();
+    let matches = |line: &[OsString]| {
+        help::command()
+            .try_get_matches_from(line)
+            .map_err(|error| error.to_string())
+    };
+    let translated = period::translate(&line, &matches(&line)?, || {
+        Ok(jiff::civil::date(2026, 3, 30))
+    });
+    let line = translated
+        .map_err(|failure| failure.to_string())?
+        .unwrap_or(line);
+    Ok(format!(
+        "{:?}",
+        Args::from_arg_matches(&matches(&line)?)
+            .expect("arguments")
+            .verb
+    ))
+}
+
+#[test]
+fn every_command_follows_the_grammar() {
+    help::command().debug_assert();
+    let mut historical: Vec<&str> = HISTORICAL.split(", ").collect();
+    walk(&help::command(), "", &mut |path, command| {
+        for name in command.get_name_and_visible_aliases() {
+            let synonyms = [
+                "create", "delete", "drop", "edit", "lift", "ls", "rm", "take", "update",
+            ];
+            assert!(
+                !synonyms.contains(&name),
+                "{path}: use list, show, add, set or remove"
+            );
+        }
+        let shows = |long| option(command, long).is_some_and(|arg| !arg.is_hide_set());
+        for long in [
+            "why",
+            "last",
+            "today",
+            "yesterday",
+            "since",
+            "new",
+            "gave-up",
+        ] {
+            assert!(!shows(long), "{path} --{long}");
+        }
+        if historical.contains(&path) || shows("period") || shows("from") && shows("to") {
+            assert_eq!(["period", "from", "to"].map(shows), [true; 3], "{path}");
+            historical.retain(|one| *one != path);
+        }
+        let has = |verb: &str| command.find_subcommand(verb).is_some();
+        if has("add") || has("set") {
+            assert!(has("remove") && has("list"), "{path} needs list and remove");
+        }
+        assert!(!has("set") || has("show"), "{path} needs show");
+    });
+    assert!(historical.is_empty(), "not found: {historical:?}");
+}
+
+#[test]
+fn new_and_released_spellings_are_equivalent() {
+    for (new, old) in [
+        ("token add --role reader", "token create --role reader"),
+        ("case add repair broken", "case open repair broken"),
+        ("case remove c", "case delete c"),
+        ("agent remove a1", "agent delete a1"),
+        ("customer set c name=A", "customer edit c name=A"),
+        ("task remove t --reason x", "task drop t --why x"),
+        ("ban remove 192.0.2.1", "ban lift 192.0.2.1"),
+        ("audit --limit 5", "audit --last 5"),
+        ("cdr list --abandoned", "cdr list --gave-up"),
+        (
+            "cdr list --period yesterday",
+            "cdr list --from 2026-03-29 --to 2026-03-30",
+        ),
+        (
+            "stats --queue --period=7d",
+            "stats --queue --from 2026-03-24",
+        ),
+        (
+            "search --period today -- --to",
+            "search --from 2026-03-30 -- --to",
+        ),
+        (
+            "report html --from yesterday --to today f",
+            "report html f --period 2026-03-29..2026-03-29",
+        ),
+        (
+            "review list --from 2026-03-01",
+            "review list --period 2026-03-01..2026-03-30",
+        ),
+        (
+            "statement show a --period last-month",
+            "statement show a --month 2026-02",
+        ),
+    ] {
+        assert_eq!(parse(new).expect(new), parse(old).expect(old));
+    }
+}
+
+#[test]
+fn invalid_periods_are_explained() {
+    for (line, error) in [
+        ("stats --period yestreday", "invalid period"),
+        ("stats --period today --from today", "cannot be used with"),
+        ("report html f --from today --to today", "empty"),
+        ("report html f --to today", "--from"),
+        ("statement show a --period 7d", "not a calendar month"),
+    ] {
+        let found = parse(line).expect_err(line);
+        assert!(found.contains(error), "{line}: {found}");
+    }
+}

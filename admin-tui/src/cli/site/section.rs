@@ -1,0 +1,71 @@
+//! The five standard verbs for objects that exist only in the site configuration.
+
+use serde_json::json;
+
+use super::edit::{self, ObjectVerb, objects_request, setting_text};
+use crate::cli::Session;
+use crate::error::{Exit, Failure};
+use crate::render::{self, Output, Shape};
+
+const OBJECT: Shape = Shape {
+    table: &[
+        ("NAME", "name"),
+        ("TYPE", "section"),
+        ("SETTINGS", "values"),
+    ],
+    csv: &["name", "section", "values"],
+    sort_aliases: &[],
+};
+
+// A doc comment would replace the help of the commands that flatten it.
+#[derive(Debug, clap::Subcommand)]
+pub enum SectionVerb {
+    /// List entries with their settings
+    List,
+    /// Show the settings of one
+    Show {
+        /// Name or number
+        name: String,
+    },
+    #[command(flatten)]
+    Edit(ObjectVerb),
+}
+
+/// Runs a verb on `section`. Reads also cover `related`, if the token may read it.
+pub(crate) fn run(
+    session: &Session,
+    section: &str,
+    related: Option<&str>,
+    verb: SectionVerb,
+) -> Result<Exit, Failure> {
+    match verb {
+        SectionVerb::Edit(verb) => edit::run_in(session, section, verb),
+        SectionVerb::Show { name } => {
+            edit::get(session, section, Some(&name)).or_else(|failure| match related {
+                Some(related) if failure.exit() == Exit::NotFound => {
+                    edit::get(session, related, Some(&name)).or(Err(failure))
+                }
+                _ => Err(failure),
+            })
+        }
+        SectionVerb::List => {
+            let mut rows = Vec::new();
+            for listed in [section].into_iter().chain(related) {
+                let found = match session.client.call(objects_request(listed, None)) {
+                    Err(Failure::Answered {
+                        status: Some(403), ..
+                    }) if listed != section => continue,
+                    found => found?,
+                };
+                for object in found.objects {
+                    let mut values = json!(object.values);
+                    if session.output != Output::Json {
+                        values = setting_text(&values).into();
+                    }
+                    rows.push(json!({ "name": object.name, "section": listed, "values": values }));
+                }
+            }
+            session.print(&render::list(session.output, &OBJECT, &rows))
+        }
+    }
+}
