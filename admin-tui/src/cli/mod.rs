@@ -11,6 +11,7 @@ mod crm;
 mod desktop;
 #[cfg(test)]
 mod documents;
+pub mod embedded_import;
 mod fax;
 mod grammar;
 mod help;

@@ -10,6 +10,7 @@ use strowger_api::CustomerReject;
 use strowger_table::{REJECT_COLUMNS, Row, Table, cell};
 
 use super::table::TableArgs;
+use crate::cli::embedded_import::note;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::text::sanitise;
@@ -66,7 +67,7 @@ impl Rejects {
     /// Adds a row to the file without printing it.
     pub fn add_quietly(&mut self, row: &Row, reason: &str) {
         if let Err(error) = self.write(row, reason) {
-            eprintln!("cannot write the reject file: {error}");
+            note!("cannot write the reject file: {error}");
             self.path = None;
         }
         self.count += 1;
@@ -76,7 +77,7 @@ impl Rejects {
     pub fn add(&mut self, row: &Row, reason: &str) {
         self.add_quietly(row, reason);
         if self.path.is_none() || self.count <= limits::DOUBTS_TOLD as u64 {
-            eprintln!("line {} rejected: {}", row.line, sanitise(reason));
+            note!("line {} rejected: {}", row.line, sanitise(reason));
         }
     }
 
@@ -140,7 +141,7 @@ impl Rejects {
                     place: path.display().to_string(),
                 })?
             }
-            (Some(path), count @ 1..) => eprintln!(
+            (Some(path), count @ 1..) => note!(
                 "rejected rows: {count}, see {}: correct and import that file",
                 path.display()
             ),

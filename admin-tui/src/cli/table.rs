@@ -13,6 +13,7 @@ use strowger_table::{Error, Locale, Options, Row, Schema, Source, Table};
 
 use super::Session;
 use super::reject_file::Rejects;
+use crate::cli::embedded_import::{self, ImportEvent, note};
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{Output, Shape, shape};
@@ -126,15 +127,19 @@ impl TableArgs {
             .iter()
             .map(|column| column.heading.len())
             .sum();
+        embedded_import::begin_pass(table);
         for row in table.rows() {
             let row = row.map_err(|error| self.failure(error))?;
             if batch.len() == limits::IMPORT_ROWS || bytes > BATCH_BYTES {
+                embedded_import::check_cancelled()?;
                 import(&std::mem::take(&mut batch))?;
                 bytes = 0;
-                if shown.elapsed() > Duration::from_secs(1) {
+                if !embedded_import::emit(|| ImportEvent::Rows(done))
+                    && shown.elapsed() > Duration::from_secs(1)
+                {
                     shown = Instant::now();
                     let rate = u128::from(done) * 1_000 / began.elapsed().as_millis();
-                    eprintln!("{done} of {} rows, {rate} rows/s", table.row_count);
+                    note!("{done} of {} rows, {rate} rows/s", table.row_count);
                 }
             }
             bytes += headings + row.non_empty_cells().map(str::len).sum::<usize>();
@@ -147,6 +152,7 @@ impl TableArgs {
                 "import it again",
             )));
         }
+        embedded_import::check_cancelled()?;
         import(&batch)
     }
 }
@@ -169,7 +175,7 @@ pub fn failure(code: &str, file: &Path, error: Error) -> Failure {
 /// Prints how the table was understood.
 pub fn report(table: &Table) {
     for line in table.report() {
-        eprintln!("{}", sanitise(&line));
+        note!("{}", sanitise(&line));
     }
 }
 
@@ -188,7 +194,7 @@ impl Retry {
         let deadline = *self.deadline.get_or_insert_with(|| {
             let seconds = limits::IMPORT_PATIENCE.as_secs();
             let cause = crate::error::format_problem(&failure.problem());
-            eprintln!("retrying for up to {seconds} s: {cause}");
+            note!("retrying for up to {seconds} s: {cause}");
             Instant::now() + limits::IMPORT_PATIENCE
         });
         std::thread::sleep(limits::IMPORT_RETRY);
@@ -225,6 +231,9 @@ pub(super) fn print_result(
 ) -> Result<Exit, Failure> {
     if let (Output::Json, Some(fields)) = (session.output, result.as_object_mut()) {
         fields.insert("notes".to_owned(), json!(table.notes));
+    }
+    if embedded_import::emit(|| ImportEvent::Result(result.clone())) {
+        return Ok(Exit::Done);
     }
     session.one(shape, &result)
 }

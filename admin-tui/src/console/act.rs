@@ -7,6 +7,7 @@ pub mod bulk;
 mod caller;
 pub mod config;
 mod conversation;
+mod page;
 mod recording;
 mod service;
 mod team;
@@ -70,7 +71,7 @@ pub struct UserAction {
 }
 
 /// The effect of a key.
-enum Plan {
+pub(super) enum Plan {
     /// It is done at once.
     Now(UserAction),
     /// It is done after a yes.
@@ -81,6 +82,8 @@ enum Plan {
     Ask(InputPrompt),
     /// This is opened.
     Show(Target),
+    /// This form is opened.
+    Fill(Box<super::form::Form>),
     /// A form is loaded or saved.
     Form(super::form::job::Job),
     /// A link to the recording of this call is made.
@@ -117,6 +120,7 @@ impl App {
             ConsoleKeyAction::Team => self.plan_team_filter(),
             ConsoleKeyAction::Phone => Plan::Ask(self.phone_question(None)),
             ConsoleKeyAction::New => self.plan_new(),
+            ConsoleKeyAction::Import => self.plan_import(self.intended_target(now)),
             ConsoleKeyAction::Settings => self.plan_sections(config::Choice::Section),
             ConsoleKeyAction::Tell(text) => {
                 Plan::No(self.translations().translate(text).to_owned())
@@ -139,6 +143,7 @@ impl App {
             Plan::Sure(deed) => self.mode = Mode::Confirm(Box::new(deed)),
             Plan::Bulk(run) => self.mode = Mode::Bulk(run),
             Plan::Ask(question) => self.mode = Mode::Ask(question),
+            Plan::Fill(form) => self.mode = Mode::Form(form),
             Plan::Form(job) => return vec![Effect::Form(job)],
             Plan::Show(target) => self.open_page(target),
             Plan::Link(call) => return vec![Effect::Link(call)],

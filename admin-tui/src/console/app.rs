@@ -48,8 +48,10 @@ pub enum Mode {
     Bulk(Box<BulkRun>),
     /// A question waits for its answer.
     Ask(InputPrompt),
-    /// A configuration form is open.
+    /// A form is open.
     Form(Box<Form>),
+    /// The configuration history or an import is shown.
+    Page(super::page::Page),
     /// An invitation link or generated passwords are shown.
     Credentials(Vec<String>),
     /// This link to a recording is shown.
@@ -143,7 +145,7 @@ pub struct LastFrame {
     /// Number of rows that fit on the screen.
     #[default(10)]
     pub page: usize,
-    /// The most lines by which the help can be scrolled.
+    /// The most lines by which the help or a page can be scrolled.
     pub help_last: usize,
     /// The parts of the first screen that had room.
     #[default(Pane::FIRST.to_vec())]
@@ -176,7 +178,9 @@ pub struct App {
     pub marks: Marks,
     /// The user has turned the detail pane off.
     pub hides_detail_pane: bool,
-    /// Lines the help is scrolled by.
+    /// The site sections that the user may edit, once known.
+    pub site_sections: Option<Vec<strowger_api::SiteSection>>,
+    /// Lines the help or a page is scrolled by.
     pub help_scroll: usize,
     /// The extension at which the user sits.
     pub phone: Option<String>,
@@ -507,6 +511,7 @@ impl App {
             Mode::Bulk(_) => self.bulk_key(code, now),
             Mode::Help => self.help_key(code),
             Mode::Form(_) | Mode::Credentials(_) => self.form_key(code),
+            Mode::Page(_) => self.page_key(code),
             Mode::Link(_) => self.link_key(code),
             Mode::Browse => {
                 let kind = self.intended_target(now).map(|target| target.kind);
@@ -527,6 +532,7 @@ impl App {
                 | Mode::Bulk(_)
                 | Mode::Confirm(_)
                 | Mode::Link(_)
+                | Mode::Page(_)
                 | Mode::Credentials(_) => {}
             }
         }
@@ -628,6 +634,7 @@ impl App {
             | ConsoleKeyAction::Phone
             | ConsoleKeyAction::New
             | ConsoleKeyAction::Settings
+            | ConsoleKeyAction::Import
             | ConsoleKeyAction::Do(_)
             | ConsoleKeyAction::Tell(_) => {
                 return self.plan_for(act, now);

@@ -62,6 +62,7 @@ impl App {
             | Mode::Ask(_)
             | Mode::Link(_)
             | Mode::Form(_)
+            | Mode::Page(_)
             | Mode::Credentials(_) => return false,
         };
         let is_soon = |at: Instant| now.saturating_duration_since(at) < TYPING;

@@ -161,6 +161,8 @@ pub enum ConsoleKeyAction {
     New,
     /// Browses the configuration.
     Settings,
+    /// Imports leads or customers from a file.
+    Import,
     /// Changes the language.
     Language,
     /// Asks which phone the user sits at.
@@ -180,7 +182,7 @@ pub enum ConsoleKeyAction {
 impl ConsoleKeyAction {
     /// True if it changes something at the exchange.
     pub fn is_mutating(self) -> bool {
-        matches!(self, Self::Undo | Self::New | Self::Settings)
+        matches!(self, Self::Undo | Self::New | Self::Settings | Self::Import)
             || matches!(self, Self::Do(verb) if verb != Verb::DryRun)
     }
 }
@@ -297,7 +299,8 @@ pub static BINDINGS: &[Binding] = bindings![
     "o" [Char('o')] "force open" "business hours: open temporarily" [Hours] Do(Verb::Open);
     "c" [Char('c')] "force closed" "business hours: close temporarily" [Hours] Do(Verb::Close);
     "r" [Char('r')] "clear override" "business hours: clear the override" [Hours] Do(Verb::Follow);
-    "E" [Char('E')] "edit" "edit the settings of the selected row" [Agent, TargetKind::Queue, Hours, Phone, TargetKind::Mailbox, Campaign] Do(Verb::Edit);
+    "E" [Char('E')] "edit" "edit the settings of the selected row" [Agent, TargetKind::Queue, Hours, Phone, TargetKind::Mailbox, Campaign, Trunk] Do(Verb::Edit);
+    "U" [Char('U')] "import" "import a file: leads in a campaign, customers elsewhere" [] ConsoleKeyAction::Import;
     "u" [Char('u')] "undo" "undo the last action" [] ConsoleKeyAction::Undo;
     ":" [Char(':')] "go to" "find a view or command by name" [] ConsoleKeyAction::Command;
     "?" [Char('?')] "keys" "this help" [] ConsoleKeyAction::Help;

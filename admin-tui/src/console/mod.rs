@@ -5,7 +5,7 @@
 //! |---|---|
 //! | [`app`] | state; messages in, effects out |
 //! | [`act`], [`ask`] | acts on the selected thing, and the questions that they need |
-//! | [`form`] | configuration forms and their requests |
+//! | [`form`], [`page`] | forms, configuration history and imports, with their requests |
 //! | [`passing`] | transfers that have begun, and how they end |
 //! | [`view`], [`target`] | screens and their lists; things that rows stand for |
 //! | [`keys`], [`mouse`] | the table of all commands; clicks |
@@ -37,6 +37,7 @@ mod mirror;
 mod model;
 mod mouse;
 mod need;
+mod page;
 mod passing;
 mod paths;
 mod target;
@@ -157,6 +158,9 @@ async fn watch(client: Client, mut app: App, with_mouse: bool) -> io::Result<()>
             _ = tick.tick() => Some(Msg::Tick),
         };
         let Some(msg) = msg else { continue };
+        if matches!(msg, Msg::Attached(_)) {
+            form::job::spawn(&client, form::job::Job::Sections, &to);
+        }
         let is_of_user = matches!(
             msg,
             Msg::Key(_) | Msg::Mouse(_) | Msg::Paste(_) | Msg::Resize

@@ -64,6 +64,9 @@ impl App {
                 return self.on_reply(reply, now);
             }
             (ClickAction::Answer(index), Mode::Form(form)) => form.focus = index,
+            (ClickAction::Answer(index), Mode::Page(super::page::Page::History(page))) => {
+                page.selected = index
+            }
             // Nothing behind a question or the help can be clicked.
             (
                 _,
@@ -73,6 +76,7 @@ impl App {
                 | Mode::Help
                 | Mode::Link(_)
                 | Mode::Form(_)
+                | Mode::Page(_)
                 | Mode::Credentials(_),
             )
             | (ClickAction::Answer(_), _) => {}
@@ -105,9 +109,8 @@ impl App {
         {
             self.part = part;
         }
-        for _ in 0..WHEEL_ROWS {
-            self.handle_key(code, now);
-        }
-        Vec::new()
+        (0..WHEEL_ROWS)
+            .flat_map(|_| self.handle_key(code, now))
+            .collect()
     }
 }

@@ -8,7 +8,13 @@ use std::sync::LazyLock;
 use crate::error::Failure;
 
 /// The languages that come with the program: short name and translation.
-const KNOWN: [(&str, &str); 1] = [("zh", include_str!("words/zh.toml"))];
+const KNOWN: [(&str, &str); 1] = [(
+    "zh",
+    concat!(
+        include_str!("words/zh.toml"),
+        include_str!("words/zh-site.toml")
+    ),
+)];
 
 /// A translation with all texts.
 pub const EXAMPLE: &str = KNOWN[0].1;

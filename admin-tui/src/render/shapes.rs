@@ -662,8 +662,8 @@ shapes! {
         csv ["cursor" "at" "type" "entity" "fields"];
     /// A version of the site.
     SITE_VERSION: ["VERSION" "version", "APPLIED" "applied_at", "CURRENT" "current",
-        "HASH" "hash"],
-        csv ["version" "applied_at" "hash" "current"];
+        "AUTHOR" "author", "CHANGE" "change"],
+        csv ["version" "applied_at" "hash" "current" "author" "operation"];
     /// A new site file.
     SITE_FILE: ["FILE" "file", "EXTENSIONS" "extensions_file"],
         csv ["file" "extensions_file"];

@@ -16,6 +16,7 @@ use strowger_table::{CellFormat, Error, Row, Schema, Source, Table, cell};
 
 use super::customer::CUSTOMER;
 use crate::cli::Session;
+use crate::cli::embedded_import::note;
 use crate::cli::reject_file::Rejects;
 use crate::cli::table::{self, NotationArgs, TableArgs};
 use crate::error::{Exit, Failure};
@@ -52,9 +53,7 @@ pub fn run(session: &Session, kind: &Kind, args: &ImportArgs) -> Result<Exit, Fa
     table.require(needed).map_err(failed)?;
     table::report(&table);
     if !table.has("id") {
-        eprintln!(
-            "no id column: IDs are derived from each row; choose a column with --map COLUMN=id"
-        );
+        note!("no id column: IDs are derived from each row; choose a column with --map COLUMN=id");
     }
     let columns = CustomerColumns::from_table(&table, &options.locale);
     let subject = format!("{}{}", kind.name, file.sheet.as_deref().unwrap_or_default());
@@ -139,7 +138,7 @@ impl Import<'_> {
             )?,
         };
         if progress.rows > 0 {
-            eprintln!("resuming after {} rows", progress.rows);
+            note!("resuming after {} rows", progress.rows);
         }
         let earlier = if progress.rejected > 0 {
             refused(session, id)?
@@ -176,13 +175,13 @@ impl Import<'_> {
         })?;
         self.count_warnings();
         if let missing @ 1.. = progress.rejected.saturating_sub(self.rejects.count()) {
-            eprintln!(
+            note!(
                 "{missing} further rejected rows are not listed; import the file again without --resume"
             );
         }
         table::print_result(session, self.table, &shape::IMPORT, json!(progress))?;
         if let Some(run) = &progress.run {
-            eprintln!(
+            note!(
                 "to undo this import: strowger import undo {}",
                 sanitise(run)
             );
@@ -265,13 +264,13 @@ impl Import<'_> {
     fn warn(&mut self, line: u64, warning: &str) {
         self.warnings += 1;
         if self.warnings <= limits::DOUBTS_TOLD {
-            eprintln!("warning, line {line}: {}", sanitise(warning));
+            note!("warning, line {line}: {}", sanitise(warning));
         }
     }
 
     fn count_warnings(&self) {
         if self.warnings > limits::DOUBTS_TOLD {
-            eprintln!("{} more warnings", self.warnings - limits::DOUBTS_TOLD);
+            note!("{} more warnings", self.warnings - limits::DOUBTS_TOLD);
         }
     }
 }

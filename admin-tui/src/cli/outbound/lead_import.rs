@@ -13,6 +13,7 @@ use strowger_table::{Row, cell, fold};
 
 use super::lead_file::{LeadFile, StatusRules};
 use crate::cli::Session;
+use crate::cli::embedded_import::note;
 use crate::cli::reject_file::Rejects;
 use crate::cli::table::{self, NotationArgs, TableArgs};
 use crate::error::{Exit, Failure};
@@ -109,7 +110,7 @@ pub(super) fn run(
     for line in file.table.report() {
         // Unassigned columns are stored too.
         if !(has_lists && line.starts_with("ignored columns")) {
-            eprintln!("{}", sanitise(&line));
+            note!("{}", sanitise(&line));
         }
     }
     let (list, settings) = list.unzip();
@@ -127,7 +128,7 @@ pub(super) fn run(
         lost_marks: 0,
     };
     if !has_lists {
-        eprintln!(
+        note!(
             "warning: below feature level 3, columns and alternate numbers are not stored, and finished people are not skipped"
         );
     }
@@ -163,7 +164,7 @@ impl Import<'_> {
                 .collect();
             let invalid = self.check(lines.clone())?;
             for reject in &invalid {
-                eprintln!(
+                note!(
                     "sheet \"{name}\", line {}: cannot block the number: {}",
                     reject.line,
                     sanitise(&reject.reason)
@@ -174,7 +175,7 @@ impl Import<'_> {
             self.send(lines, None).map(drop)
         })?;
         if count > 0 {
-            eprintln!("sheet \"{name}\": its do-not-call marks apply (rows: {count})");
+            note!("sheet \"{name}\": its do-not-call marks apply (rows: {count})");
         }
         Ok(())
     }
@@ -230,7 +231,7 @@ impl Import<'_> {
         for warning in done.warnings {
             self.warnings += 1;
             if self.warnings <= limits::DOUBTS_TOLD {
-                eprintln!(
+                note!(
                     "warning: line {}: {}",
                     warning.line,
                     sanitise(&warning.reason)
@@ -372,15 +373,15 @@ impl Import<'_> {
             reached, elsewhere, ..
         } = self.total;
         if self.warnings > limits::DOUBTS_TOLD {
-            eprintln!("warning: {} rows have such warnings", self.warnings);
+            note!("warning: {} rows have such warnings", self.warnings);
         }
         if reached > 0 {
-            eprintln!(
+            note!(
                 "warning: skipped people whose lead is finished (rows: {reached}); use --recycle or `strowger list recycle` to contact them again"
             );
         }
         if elsewhere > 0 {
-            eprintln!(
+            note!(
                 "warning: people who already have an open lead outside this list are dialled from one list at a time (rows: {elsewhere})"
             );
         }
@@ -390,7 +391,7 @@ impl Import<'_> {
                 .iter()
                 .map(|(status, rows)| format!("{status} ({rows})"))
                 .collect();
-            eprintln!(
+            note!(
                 "unknown statuses, not imported: {}; settle each with --status STATUS=dial, =finished or =dnc",
                 sanitise(&listed.join(", "))
             );
@@ -410,7 +411,7 @@ impl Import<'_> {
         } = self.total;
         let closed = format!("{finished} finished by status, {dnc} do-not-call");
         if self.args.table.dry_run {
-            eprintln!("{closed}");
+            note!("{closed}");
             return table::end_dry_run(self.session, &self.file.table, self.rejects);
         }
         if self.session.output == Output::Table {

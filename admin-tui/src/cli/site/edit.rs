@@ -260,7 +260,14 @@ pub fn edit_request(edits: Vec<SiteEdit>) -> Result<SiteEdits, Failure> {
     let mut attachments = BTreeMap::new();
     for (key, value) in edits.iter().flat_map(|edit| &edit.values) {
         let path = value.as_str().unwrap_or_default().trim();
-        if SITE_FILE_KEYS.contains(&key.as_str()) && Path::new(path).is_file() {
+        let paths = match key.as_str() {
+            "words" if Path::new(path).is_dir() => super::prompt_sets::files(Path::new(""), path),
+            key if SITE_FILE_KEYS.contains(&key) && Path::new(path).is_file() => {
+                [path.to_owned()].into()
+            }
+            _ => continue,
+        };
+        for path in &paths {
             let bytes = super::read_limited(Path::new(path), limits::ATTACHMENTS_BYTES_MAX);
             let bytes = bytes.map_err(|why| Failure::Attachment {
                 what: format!("cannot read {path}: {why}"),

@@ -7,6 +7,7 @@ pub mod edit;
 pub mod explain;
 pub mod export;
 pub mod generate;
+pub mod history;
 pub mod prompt_sets;
 pub mod section;
 
@@ -62,8 +63,8 @@ pub enum SiteVerb {
     },
     #[command(flatten)]
     Edit(EditVerb),
-    /// List configuration versions
-    History,
+    /// List configuration versions with author and changes, or show the diff of one
+    History(history::HistoryArgs),
     /// Roll back to an earlier version
     Rollback {
         /// Version to restore; defaults to the previous one
@@ -102,7 +103,7 @@ pub fn run(
             let change = session.client.send(ops::site_rollback().json(), &body)?;
             print_change(&session, &change)
         }
-        SiteVerb::History => session()?.list(ops::site_history(), &shape::SITE_VERSION),
+        SiteVerb::History(args) => history::run(&session()?, &args),
         SiteVerb::Show { to: None } => show(&session()?),
         SiteVerb::Show { to: Some(folder) } => export::write(&session()?, &folder),
     }

@@ -4,23 +4,29 @@ use std::time::Instant;
 
 use crossterm::event::KeyCode;
 use serde_json::{Value, json};
-use strowger_api::{Agent, SiteObjects, ops};
+use strowger_api::{Agent, SiteObjects, SiteSection, ops};
 
 use super::{Plan, UserAction, WriteRequest, item};
 use crate::cli::setting_text;
 use crate::console::app::{App, Effect, Mode};
 use crate::console::ask::{InputPrompt, PromptChoice, PromptPurpose};
 use crate::console::form::job::{Job, Outcome};
-use crate::console::form::layout::{self, Layout};
-use crate::console::form::{Form, REMOVE};
+use crate::console::form::site::{self, SiteForm};
+use crate::console::form::{Form, Purpose, REMOVE, layout};
 use crate::console::keys::Verb;
+use crate::console::page::Page;
+use crate::console::page::history::HistoryPage;
 use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
 use crate::console::views::{agent_label, target_name};
+use crate::console::words::english;
 use crate::error::{self, Failure};
 use crate::text;
 
 const LOAN_S: u64 = 3_600;
+const HISTORY: &str = "@history";
+const LEADS: &str = "@leads";
+const CUSTOMERS: &str = "@customers";
 
 /// What a configuration question asks for.
 #[derive(Clone, Debug, PartialEq)]
@@ -29,8 +35,8 @@ pub enum Choice {
     Section,
     /// The section of a new object.
     NewIn,
-    /// An object to edit; an empty answer creates one.
-    Object(&'static Layout),
+    /// An object of this section to edit; an empty answer creates one.
+    Object(String),
     /// The agent to lend to this queue.
     Loan(String),
     /// Confirmation of this agent's invitation.
@@ -44,6 +50,7 @@ impl App {
             View::Agents => "agent",
             View::Queues => "queue",
             View::Campaigns => "campaign",
+            View::Trunks => "trunk",
             View::Phones => "extension",
             View::Mailboxes => "mailbox",
             _ => return self.plan_sections(Choice::NewIn),
@@ -53,15 +60,74 @@ impl App {
 
     pub(super) fn plan_sections(&self, choice: Choice) -> Plan {
         let words = self.translations();
-        let items = layout::ALL
+        let sections = self.editable_sections();
+        let offered = sections
             .iter()
-            .map(|layout| item(layout.section, words.translate(layout.title)));
+            .filter(|section| section.can_add || choice == Choice::Section);
+        let mut items: Vec<PromptChoice> = offered
+            .map(|section| item(&section.name, &layout::title(&section.name, words)))
+            .collect();
+        if choice == Choice::Section {
+            items.push(item(HISTORY, words.translate("Configuration history")));
+        }
         let text = if choice == Choice::NewIn {
             words.translate("create what?")
         } else {
             words.translate("settings")
         };
-        ask(text.to_owned(), choice, items.collect())
+        ask(text.to_owned(), choice, items)
+    }
+
+    /// The most used sections first.
+    fn editable_sections(&self) -> Vec<SiteSection> {
+        let assumed = || {
+            layout::ALL
+                .iter()
+                .map(|layout| site::assumed_section(layout.section))
+                .collect()
+        };
+        let mut sections = self.site_sections.clone().unwrap_or_else(assumed);
+        sections.sort_by_cached_key(|section| {
+            let position = layout::ALL
+                .iter()
+                .position(|layout| layout.section == section.name);
+            (position.unwrap_or(usize::MAX), section.name.clone())
+        });
+        sections
+    }
+
+    /// The palette's entries for the history, imports and each editable section.
+    pub(in crate::console) fn config_commands(&self) -> Vec<PromptChoice> {
+        let (words, sections) = (self.translations(), self.editable_sections());
+        let pages = [
+            (HISTORY, english("Configuration history")),
+            (LEADS, english("Import leads")),
+            (CUSTOMERS, english("Import customers")),
+        ];
+        let pages = pages.map(|(name, title)| (name, words.translate(title).to_owned()));
+        let forms = sections.iter().map(|section| {
+            let title = layout::title(&section.name, words);
+            (
+                section.name.as_str(),
+                words.format("Settings: {section}", &[("section", &title)]),
+            )
+        });
+        pages
+            .into_iter()
+            .chain(forms)
+            .filter(|(name, _)| !sections.is_empty() && (!self.is_read_only || *name == HISTORY))
+            .map(|(name, label)| item(&format!("site:{name}"), &label))
+            .collect()
+    }
+
+    /// Runs an entry of [`App::config_commands`].
+    pub(in crate::console) fn plan_config_command(&self, value: &str) -> Plan {
+        match value.trim_start_matches("site:") {
+            HISTORY => Plan::Form(Job::History(None)),
+            LEADS => Plan::Form(Job::Campaigns(None)),
+            CUSTOMERS => self.plan_customer_import(),
+            section => Plan::Form(Job::List(section.to_owned())),
+        }
     }
 
     pub(super) fn plan_config(&self, verb: Verb, target: &Target) -> Plan {
@@ -92,6 +158,7 @@ impl App {
             (_, TargetKind::Agent) => self.plan_form("agent", Some(id)),
             (_, TargetKind::Queue) => self.plan_form("queue", Some(id)),
             (_, TargetKind::Campaign) => self.plan_form("campaign", Some(id)),
+            (_, TargetKind::Trunk) => self.plan_form("trunk", Some(id)),
             (_, TargetKind::Hours) => self.plan_form("hours", Some(id)),
             (_, TargetKind::Mailbox) => self.plan_form("mailbox", Some(id)),
             (_, TargetKind::Phone) => {
@@ -101,11 +168,24 @@ impl App {
         }
     }
 
-    fn plan_form(&self, section: &str, name: Option<String>) -> Plan {
-        layout::for_section(section).map_or_else(
-            || self.no_plan(),
-            |layout| Plan::Form(Job::Open(layout, name)),
-        )
+    /// Opens the form of an object, or of a new one.
+    pub(in crate::console) fn plan_form(&self, section: &str, name: Option<String>) -> Plan {
+        if !self.may_configure(section, name.is_none()) {
+            return Plan::No(
+                self.translations()
+                    .translate("this setting needs an administrator")
+                    .to_owned(),
+            );
+        }
+        Plan::Form(Job::Open(section.to_owned(), name))
+    }
+
+    /// False if the user is known not to be permitted to edit a section, or to add to it.
+    pub(in crate::console) fn may_configure(&self, section: &str, is_new: bool) -> bool {
+        self.site_sections.as_ref().is_none_or(|all| {
+            all.iter()
+                .any(|one| one.name == section && (one.can_add || !is_new))
+        })
     }
 
     /// Offers other queues' agents, longest idle first, then Ready members, who may only lack a skill.
@@ -143,11 +223,10 @@ impl App {
 
     pub(super) fn plan_choice(&self, choice: Choice, answer: String) -> Plan {
         match choice {
-            Choice::Section => layout::for_section(&answer)
-                .map_or_else(|| self.no_plan(), |layout| Plan::Form(Job::List(layout))),
+            Choice::Section => self.plan_config_command(&answer),
             Choice::NewIn => self.plan_form(&answer, None),
-            Choice::Object(layout) => Plan::Form(Job::Open(
-                layout,
+            Choice::Object(section) => Plan::Form(Job::Open(
+                section,
                 Some(answer).filter(|name| !name.is_empty()),
             )),
             Choice::Invite(agent) => Plan::Form(Job::Invite(agent)),
@@ -174,34 +253,17 @@ impl App {
             // The outcome may hold credentials that are shown only once.
             (Mode::Form(form), _) if form.is_saving => {}
             (_, KeyCode::Esc) => self.mode = Mode::Browse,
-            (Mode::Form(form), KeyCode::Enter)
-                if form.object.is_some() && form.edit().values.is_empty() =>
-            {
-                self.mode = Mode::Browse
-            }
-            (Mode::Form(form), KeyCode::Enter) if form.name().is_empty() => {
-                form.focus = 0;
-                form.error = Some(
-                    self.languages
-                        .current()
-                        .translate("this field is required")
-                        .to_owned(),
-                );
-            }
             (Mode::Form(form), KeyCode::Enter) => {
-                (form.is_saving, form.error) = (true, None);
-                return vec![Effect::Form(Job::Save(form.clone()))];
+                let valid = form
+                    .validate(self.languages.current())
+                    .then(|| form.clone());
+                return valid.map_or_else(Vec::new, |form| self.submit_form(form));
             }
-            (Mode::Form(form), _) if code == REMOVE && form.object.is_some() => {
+            (Mode::Form(form), _) if code == REMOVE => {
                 let form = form.clone();
-                let request = ops::site_remove(form.layout.section, &form.name());
-                return self.follow(Plan::Sure(UserAction {
-                    what: self
-                        .translations()
-                        .format("remove {object}", &[("object", &self.form_title(&form))]),
-                    order: WriteRequest::call(request.param("base", form.version)),
-                    back: Some(rollback(form.version + 1)),
-                }));
+                if let Some(site) = form.site().filter(|site| site.is_removable()) {
+                    return self.follow(self.plan_removal(site, &form));
+                }
             }
             (Mode::Form(form), _) => form.handle_key(code),
             _ => {}
@@ -209,13 +271,35 @@ impl App {
         Vec::new()
     }
 
-    /// The kind and name of a form's object.
-    pub(in crate::console) fn form_title(&self, form: &Form) -> String {
-        format!(
-            "{} {}",
-            self.translations().translate(form.layout.title),
-            form.name()
-        )
+    fn submit_form(&mut self, mut form: Box<Form>) -> Vec<Effect> {
+        form.error = None;
+        match form.purpose.clone() {
+            Purpose::Site(site) if site.object.is_some() && form.changes().is_empty() => {
+                self.mode = Mode::Browse;
+                Vec::new()
+            }
+            Purpose::Site(site) => {
+                form.is_saving = true;
+                self.mode = Mode::Form(form.clone());
+                vec![Effect::Form(Job::Save(site, form))]
+            }
+            Purpose::Import(kind) => self.start_import(kind, *form, true),
+        }
+    }
+
+    fn plan_removal(&self, site: &SiteForm, form: &Form) -> Plan {
+        let edit = json!({ "op": "delete", "section": site.section.name, "name": site.name(form) });
+        Plan::Sure(UserAction {
+            what: self.translations().format(
+                "remove {object}",
+                &[("object", &text::sanitise(&form.title))],
+            ),
+            order: WriteRequest::send(
+                ops::site_edit(),
+                json!({ "edits": [edit], "base": site.version }),
+            ),
+            back: Some(rollback(site.version + 1)),
+        })
     }
 
     /// Handles the outcome of a [`Job`].
@@ -224,52 +308,62 @@ impl App {
         outcome: Result<Outcome, Failure>,
         now: Instant,
     ) -> Vec<Effect> {
+        let words = self.languages.current();
         match (outcome, &mut self.mode) {
-            (Ok(Outcome::Listed(layout, loaded)), Mode::Browse) => {
-                return self.follow(self.plan_objects(layout, &loaded));
+            (Ok(Outcome::Sections(sections)), _) => {
+                self.site_sections = sections.or(self.site_sections.take())
+            }
+            (Ok(Outcome::Listed(loaded)), Mode::Browse) => {
+                return self.follow(self.plan_objects(&loaded));
             }
             (Ok(Outcome::Candidates(queue, agents)), Mode::Browse) => {
                 return self.follow(self.plan_loan(queue, agents));
             }
-            (Ok(Outcome::Opened(form)), Mode::Browse) => self.mode = Mode::Form(form),
+            (Ok(Outcome::Campaigns(all, selected)), Mode::Browse) => {
+                return self.follow(self.plan_lead_import(all, selected));
+            }
+            (Ok(Outcome::Opened(loaded)), Mode::Browse) => {
+                self.mode = Mode::Form(Box::new(site::form(&loaded, words)))
+            }
+            (Ok(Outcome::History(versions)), Mode::Browse)
+                if versions.first().is_some_and(|first| first.current) =>
+            {
+                let page = HistoryPage {
+                    versions,
+                    ..HistoryPage::default()
+                };
+                (self.mode, self.help_scroll) = (Mode::Page(Page::History(Box::new(page))), 0);
+            }
             (Ok(Outcome::Conflict(latest)), Mode::Form(form)) => {
-                form.rebase(&latest);
-                form.error = Some(self.languages.current().translate("not saved: someone else changed this. Review the values and save again").to_owned());
+                site::rebase(form, &latest, words);
+                let text = english(
+                    "not saved: someone else changed this. Review the values and save again",
+                );
+                form.error = Some(words.translate(text).to_owned());
             }
             (Ok(Outcome::Saved(change, invitation)), Mode::Form(form)) => {
-                let form = form.clone();
-                let version = change["version"]
-                    .as_u64()
-                    .filter(|_| change["dry_run"] == false);
-                let deed = UserAction {
-                    what: self
-                        .translations()
-                        .format("save {object}", &[("object", &self.form_title(&form))]),
-                    order: WriteRequest::send(ops::site_edit(), json!({ "edits": [form.edit()] })),
-                    back: version.map(rollback),
-                };
-                self.show_result(deed, Ok(()), now);
-                self.model.books.invalidate(&[]);
+                let object = form.site().map(|site| {
+                    format!(
+                        "{} {}",
+                        layout::title(&site.section.name, words),
+                        site.name(form)
+                    )
+                });
+                let what =
+                    words.format("save {object}", &[("object", &object.unwrap_or_default())]);
+                self.record_change(&what, &change, now);
                 return self.show_credentials(&change, invitation);
+            }
+            (Ok(Outcome::RolledBack(version, change)), _) => {
+                let what = words.format("roll back to version {n}", &[("n", &version.to_string())]);
+                self.record_change(&what, &change, now);
+                return self.show_credentials(&change, None);
             }
             (Ok(Outcome::Invited(link)), _) => {
                 return self.show_credentials(&Value::Null, Some(Ok(link)));
             }
-            (Err(failure), Mode::Form(form)) => {
-                let mut problem = failure.problem();
-                let place = problem.place.take().unwrap_or_default();
-                let field = form
-                    .fields
-                    .iter()
-                    .position(|field| place == format!("{}.{}", form.layout.section, field.key));
-                form.focus = field.unwrap_or(form.focus);
-                form.fields.iter_mut().for_each(|field| field.cursor = None);
-                let text = self.languages.current().format(
-                    "not saved: {why}",
-                    &[("why", &error::format_problem_short(&problem))],
-                );
-                (form.is_saving, form.error) = (false, Some(text));
-            }
+            (outcome, Mode::Page(_)) => self.page_outcome(outcome),
+            (Err(failure), Mode::Form(form)) => form.fail(&failure, words),
             (Err(failure), _) => {
                 return self.follow(Plan::No(error::format_problem_short(&failure.problem())));
             }
@@ -279,23 +373,52 @@ impl App {
         Vec::new()
     }
 
-    fn plan_objects(&self, layout: &'static Layout, loaded: &SiteObjects) -> Plan {
+    /// Shows a committed site change on the status line, with its undo.
+    fn record_change(&mut self, what: &str, change: &Value, now: Instant) {
+        let version = change["version"]
+            .as_u64()
+            .filter(|_| change["dry_run"] == false);
+        let action = UserAction {
+            what: text::sanitise(what.trim_end()).into_owned(),
+            // It is never sent again, and its body may hold secrets.
+            order: WriteRequest::send(ops::site_edit(), Value::Null),
+            back: version.map(rollback),
+        };
+        self.show_result(action, Ok(()), now);
+        self.model.books.invalidate(&[]);
+    }
+
+    fn plan_objects(&self, loaded: &SiteObjects) -> Plan {
+        let (words, section) = (self.translations(), &loaded.section);
+        let width = loaded
+            .objects
+            .iter()
+            .map(|object| text::width(&object.name))
+            .max()
+            .unwrap_or(0);
+        let keys = loaded
+            .keys
+            .iter()
+            .filter(|key| !site::is_secret(&key.name) && key.kind != "list of tables");
         let objects = loaded.objects.iter().map(|object| {
-            let detail = object.values.get("name").or(object.values.get("target"));
+            let values = keys.clone().filter_map(|key| {
+                Some(format!(
+                    "{}={}",
+                    key.name,
+                    setting_text(object.values.get(&key.name)?)
+                ))
+            });
+            let summary = values.take(3).collect::<Vec<_>>().join("  ");
             item(
                 &object.name,
-                &format!(
-                    "{}  {}",
-                    object.name,
-                    detail.map(setting_text).unwrap_or_default()
-                ),
+                &format!("{}  {summary}", text::fit(&object.name, width)),
             )
         });
-        let items = objects.chain([item("", self.translations().translate("+ new"))]);
+        let new = section.can_add.then(|| item("", words.translate("+ new")));
         ask(
-            self.translations().translate(layout.title).to_owned(),
-            Choice::Object(layout),
-            items.collect(),
+            layout::title(&section.name, words),
+            Choice::Object(section.name.clone()),
+            objects.chain(new).collect(),
         )
     }
 

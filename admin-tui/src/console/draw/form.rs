@@ -1,4 +1,4 @@
-//! Draws configuration forms, and the credentials that they produce.
+//! Draws forms, and the credentials that they produce.
 
 use ratatui::layout::Rect;
 use ratatui::style::Style;
@@ -6,7 +6,7 @@ use ratatui::style::Style;
 use super::canvas::{Canvas, line};
 use super::popup::frame;
 use crate::console::app::App;
-use crate::console::form::{Field, Form};
+use crate::console::form::{Field, FieldKind, Form};
 use crate::console::grid::Tone;
 use crate::console::mouse::ClickAction;
 use crate::console::words::Translations;
@@ -21,8 +21,13 @@ const FOOTER_LINES: usize = 3;
 pub fn form(canvas: &mut Canvas<'_>, area: Rect, app: &App, form: &Form) {
     let (words, theme) = (app.translations(), canvas.theme);
     let width = usize::from(area.width.saturating_sub(6).min(WIDTH_MAX));
+    let expanded = form
+        .fields
+        .get(form.focus)
+        .map(|field| expand(field, width, usize::from(area.height / 3)))
+        .unwrap_or_default();
     let room = usize::from(area.height)
-        .saturating_sub(FOOTER_LINES + 4)
+        .saturating_sub(FOOTER_LINES + 4 + expanded.len())
         .max(1);
     let shown = form.fields.len().min(room);
     let first = form
@@ -34,16 +39,10 @@ pub fn form(canvas: &mut Canvas<'_>, area: Rect, app: &App, form: &Form) {
     let inner = frame(
         canvas,
         area,
-        &vec![blank.as_str(); shown + FOOTER_LINES + 2],
+        &vec![blank.as_str(); shown + expanded.len() + FOOTER_LINES + 2],
     );
     canvas.clear(inner);
-    let mut title = match form.object {
-        Some(_) => app.form_title(form),
-        None => words.format(
-            "New: {kind}",
-            &[("kind", words.translate(form.layout.title))],
-        ),
-    };
+    let mut title = form.title.clone();
     if shown < form.fields.len() {
         title = format!("{title}  ↕ {}/{}", form.focus + 1, form.fields.len());
     }
@@ -60,18 +59,44 @@ pub fn form(canvas: &mut Canvas<'_>, area: Rect, app: &App, form: &Form) {
             Tone::Plain,
         ),
     };
-    let top = u16::try_from(shown + 2).unwrap_or(0);
+    for (y, text) in (u16::try_from(shown + 2).unwrap_or(0)..).zip(&expanded) {
+        canvas.put(inner, (0, y), text, theme.key());
+    }
+    let top = u16::try_from(shown + expanded.len() + 2).unwrap_or(0);
     for (y, text) in (top..inner.height).zip(text::wrap(&text::sanitise(&footer), width)) {
         canvas.put(inner, (0, y), &text, theme.tone(tone));
     }
 }
 
+/// A value that is too long for its row, in at most `rows` lines around the cursor.
+fn expand(field: &Field, width: usize, rows: usize) -> Vec<String> {
+    if field.kind == FieldKind::Secret
+        || text::width(&field.text) + usize::from(LABEL_WIDTH) < width
+    {
+        return Vec::new();
+    }
+    let mut value = field.text.clone();
+    if let Some(at) = field.cursor {
+        value.insert(at, '▏');
+    }
+    let lines = text::wrap(&text::sanitise(&value), width);
+    let cursor = lines
+        .iter()
+        .position(|line| line.contains('▏'))
+        .unwrap_or(0);
+    lines
+        .into_iter()
+        .skip((cursor + 1).saturating_sub(rows))
+        .take(rows)
+        .collect()
+}
+
 fn hint(words: &Translations, field: &Field) -> String {
-    let hint = words.translate(field.hint);
-    if field.info.choices.is_empty() {
+    let hint = words.translate(&field.hint);
+    if field.choices.is_empty() {
         return hint.to_owned();
     }
-    format!("{hint} ←→ {}", field.info.choices.join(", "))
+    format!("{hint} ←→ {}", field.choices.join(", "))
         .trim_start()
         .to_owned()
 }
@@ -84,12 +109,15 @@ fn field(
     is_focused: bool,
 ) {
     let theme = canvas.theme;
-    let entry = field.key.split_once('.').map_or("", |(_, entry)| entry);
+    let required = if field.is_required { " *" } else { "" };
     let marker = if is_focused { '>' } else { ' ' };
     let x = LABEL_WIDTH.min(row.width / 2);
     let label = text::fit(
-        &format!("{marker} {} {entry}", words.translate(field.label)),
-        usize::from(x),
+        &format!(
+            "{marker} {}{required}",
+            text::sanitise(words.translate(&field.label))
+        ),
+        usize::from(x.saturating_sub(1)),
     );
     canvas.put(
         row,
@@ -111,6 +139,10 @@ fn field(
         .or(field.text.is_empty().then_some(0))
         .filter(|_| is_focused);
     let (value, style) = match cursor {
+        Some(_) if field.kind == FieldKind::Secret => {
+            ("•".repeat(field.text.chars().count()) + "▏", style)
+        }
+        None if field.kind == FieldKind::Secret && !field.text.is_empty() => ("•".repeat(8), style),
         Some(at) => {
             let (before, after) = field.text.split_at(at);
             let room = usize::from(row.width.saturating_sub(x + 2));
@@ -128,16 +160,11 @@ fn field(
         None => (field.text.clone(), style),
     };
     let x = canvas.put(row, (x, 0), &text::sanitise(&value), style);
-    if let Some(default) = field
-        .info
-        .default
-        .as_ref()
-        .filter(|_| field.text.is_empty())
-    {
+    if field.text.is_empty() && !field.default_text.is_empty() {
         canvas.put(
             row,
             (x, 0),
-            &format!("({})", words.translate(default)),
+            &format!("({})", text::sanitise(words.translate(&field.default_text))),
             theme.tone(Tone::Dim),
         );
     }

@@ -16,6 +16,7 @@ mod form;
 mod gauges;
 mod help;
 mod list;
+mod page;
 mod popup;
 mod theme;
 
@@ -73,6 +74,8 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, theme: Theme, now: Instant) -> Las
     let lines = app.detail_lines(now);
     if app.mode == Mode::Help {
         drawn.help_last = help::draw(&mut canvas, middle, app, now);
+    } else if let Mode::Page(open) = &app.mode {
+        drawn.help_last = page::page(&mut canvas, middle, app, open);
     } else if let Some((lines, place)) = &lines {
         path(&mut canvas, line(middle, 0), app);
         list::detail(&mut canvas, below, app, (lines.as_slice(), *place));
@@ -92,7 +95,7 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, theme: Theme, now: Instant) -> Las
         Mode::Form(open) => form::form(&mut canvas, middle, app, open),
         Mode::Credentials(lines) => form::credentials(&mut canvas, middle, lines),
         Mode::Link(link) => popup::link(&mut canvas, area, link, app.translations()),
-        Mode::Browse | Mode::Filter | Mode::Help => {}
+        Mode::Browse | Mode::Filter | Mode::Help | Mode::Page(_) => {}
     }
     drawn.spots = canvas.spots;
     drawn
@@ -467,14 +470,25 @@ fn key_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         ],
         Mode::Form(ref form) => {
             let mut keys = vec![
-                (enter, words.translate("save")),
+                (
+                    enter,
+                    match form.purpose {
+                        super::form::Purpose::Import(_) => words.translate("preview import"),
+                        _ => words.translate("save"),
+                    },
+                ),
                 (esc, words.translate("cancel")),
                 (("Tab", KeyCode::Tab), words.translate("next field")),
             ];
-            if form.object.is_some() {
+            if form.site().is_some_and(|site| site.is_removable()) {
                 keys.push((("F8", super::form::REMOVE), words.translate("delete")));
             }
             keys
+        }
+        Mode::Page(ref page) => {
+            let keys = page.keys(app.is_read_only).into_iter();
+            keys.map(|(key, word)| (key, words.translate(word)))
+                .collect()
         }
         Mode::Credentials(_) => vec![(esc, words.translate("back"))],
         Mode::Link(_) if app.has_browser => {

@@ -1,12 +1,14 @@
-//! The requests behind the configuration forms.
+//! The requests behind forms and pages.
 
 use serde_json::{Value, json};
-use strowger_api::{Agent, SiteKeyInfo, SiteObjects, ops};
+use strowger_api::{Agent, SiteKeyInfo, SiteObjects, SiteSection, SiteVersion, ops};
 use tokio::sync::mpsc::Sender;
 
 use super::Form;
-use super::layout::{LOGIN, Layout, SCHEDULE};
-use crate::cli::{edit_request, objects_request};
+use super::layout::{LOGIN, SCHEDULE};
+use super::site::{SiteForm, assumed_section};
+use crate::cli::embedded_import::{self, ImportEvent, ImportRun};
+use crate::cli::objects_request;
 use crate::client::Client;
 use crate::console::app::Msg;
 use crate::error::Failure;
@@ -15,12 +17,24 @@ use crate::limits;
 /// Work for a background thread.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Job {
+    /// Lists the sections that the user may edit.
+    Sections,
+    /// Loads a page of the configuration history, below this version.
+    History(Option<u64>),
+    /// Previews a rollback to the first version from the second, active one.
+    PreviewRollback(u64, u64),
+    /// Carries it out.
+    Rollback(u64, u64),
+    /// Lists the campaigns for a lead import; this one is preselected.
+    Campaigns(Option<String>),
+    /// Validates or imports a file.
+    Import(ImportRun),
     /// Lists the objects of a section.
-    List(&'static Layout),
+    List(String),
     /// Opens the form of an object, or an empty one.
-    Open(&'static Layout, Option<String>),
+    Open(String, Option<String>),
     /// Saves a form. A new agent is also invited.
-    Save(Box<Form>),
+    Save(Box<SiteForm>, Box<Form>),
     /// Creates a login for an agent, or resets the existing one.
     Invite(String),
     /// Fetches the agents' current states for a loan to this queue; the overview rarely refreshes them.
@@ -30,10 +44,24 @@ pub enum Job {
 /// The result of a [`Job`].
 #[derive(Debug)]
 pub enum Outcome {
+    /// The editable sections; `None` if the request failed.
+    Sections(Option<Vec<SiteSection>>),
+    /// A page of versions.
+    History(Vec<SiteVersion>),
+    /// The diff of a rollback to this version, if the node provides it.
+    RollbackPreview(u64, Option<Vec<String>>),
+    /// The restored version, and the site change.
+    RolledBack(u64, Value),
+    /// The campaigns for a lead import, and the preselected one.
+    Campaigns(Vec<String>, Option<String>),
+    /// A running import has advanced.
+    ImportProgress(ImportEvent),
+    /// The import has ended.
+    Imported(Result<(), Failure>),
     /// The objects to choose from.
-    Listed(&'static Layout, SiteObjects),
-    /// The form to show.
-    Opened(Box<Form>),
+    Listed(SiteObjects),
+    /// The keys of a form, with its object unless that is new.
+    Opened(SiteObjects),
     /// Somebody else has changed the object; nothing was saved.
     Conflict(SiteObjects),
     /// The site change, and the invitation link of a new agent.
@@ -48,40 +76,87 @@ pub enum Outcome {
 pub fn spawn(client: &Client, job: Job, to: &Sender<Msg>) {
     let (client, to) = (client.fork(limits::APPLY_TIMEOUT), to.clone());
     tokio::task::spawn_blocking(move || {
-        let outcome = client.and_then(|client| run(&client, job));
+        let outcome = client.and_then(|client| run(&client, job, &to));
         // The console may have exited.
         let _ = to.blocking_send(Msg::Form(Box::new(outcome)));
     });
 }
 
-fn run(client: &Client, job: Job) -> Result<Outcome, Failure> {
+fn run(client: &Client, job: Job, to: &Sender<Msg>) -> Result<Outcome, Failure> {
+    let history = || ops::site_history().param("diff", true);
     match job {
-        Job::List(layout) => Ok(Outcome::Listed(
-            layout,
-            client.call(objects_request(layout.section, None))?,
-        )),
-        Job::Open(layout, name) => {
-            let mut loaded: SiteObjects =
-                client.call(objects_request(layout.section, name.as_deref()))?;
-            if layout.section == "holiday" && name.is_none() {
-                let hours: SiteObjects = client.call(objects_request("hours", None))?;
+        Job::Sections => Ok(Outcome::Sections(match client.call(ops::site_sections()) {
+            Err(Failure::Answered {
+                status: Some(403), ..
+            }) => Some(Vec::new()),
+            sections => sections.ok(),
+        })),
+        Job::History(before) => {
+            let request =
+                history().params(&[("before", before.map(|version| version.to_string()))]);
+            Ok(Outcome::History(client.call(request)?))
+        }
+        Job::PreviewRollback(version, base) => {
+            let request = history()
+                .param("before", version + 1)
+                .param("base", base)
+                .param("limit", 1);
+            Ok(Outcome::RollbackPreview(
+                version,
+                client.call(request)?.pop().and_then(|found| found.diff),
+            ))
+        }
+        Job::Rollback(version, base) => {
+            let body = ops::Rollback {
+                version: Some(version),
+                base: Some(base),
+            };
+            Ok(Outcome::RolledBack(
+                version,
+                client.send(ops::site_rollback().json(), &body)?,
+            ))
+        }
+        Job::Campaigns(selected) => {
+            let campaigns = client.call(ops::campaign_list())?.into_iter();
+            Ok(Outcome::Campaigns(
+                campaigns.map(|campaign| campaign.name).collect(),
+                selected,
+            ))
+        }
+        Job::Import(import) => {
+            let to = to.clone();
+            let observer = move |event| {
+                drop(to.blocking_send(Msg::Form(Box::new(Ok(Outcome::ImportProgress(event))))))
+            };
+            Ok(Outcome::Imported(embedded_import::run(
+                client, import, observer,
+            )))
+        }
+        Job::List(section) => {
+            let loaded = load(client, &section, None)?;
+            Ok(if loaded.section.singleton {
+                Outcome::Opened(loaded)
+            } else {
+                Outcome::Listed(loaded)
+            })
+        }
+        Job::Open(section, name) => {
+            let mut loaded = load(client, &section, name.as_deref())?;
+            if section == "holiday" && name.is_none() {
+                let hours = load(client, "hours", None)?.objects.into_iter();
                 loaded.keys.push(SiteKeyInfo {
                     name: SCHEDULE.to_owned(),
-                    choices: hours
-                        .objects
-                        .into_iter()
-                        .map(|object| object.name)
-                        .collect(),
+                    choices: hours.map(|object| object.name).collect(),
                     ..SiteKeyInfo::default()
                 });
             }
-            let object = name.and(loaded.objects.pop());
-            Ok(Outcome::Opened(Box::new(Form::new(
-                layout, &loaded, object,
-            ))))
+            if name.is_none() && !loaded.section.singleton {
+                loaded.objects.clear();
+            }
+            Ok(Outcome::Opened(loaded))
         }
         Job::Lend(queue) => Ok(Outcome::Candidates(queue, client.call(ops::agent_list())?)),
-        Job::Save(form) => save(client, &form),
+        Job::Save(site, form) => save(client, &site, &form),
         Job::Invite(agent) => {
             let users = client.call(ops::user_list())?;
             let user = users
@@ -96,22 +171,35 @@ fn run(client: &Client, job: Job) -> Result<Outcome, Failure> {
     }
 }
 
-fn save(client: &Client, form: &Form) -> Result<Outcome, Failure> {
-    let mut request = edit_request(vec![form.edit()])?;
-    if let Some(object) = &form.object {
+fn load(client: &Client, section: &str, name: Option<&str>) -> Result<SiteObjects, Failure> {
+    let mut loaded = client.call(objects_request(
+        section,
+        name.filter(|name| !name.is_empty()),
+    ))?;
+    if loaded.section.name.is_empty() {
+        loaded.section = assumed_section(section);
+    }
+    Ok(loaded)
+}
+
+fn save(client: &Client, site: &SiteForm, form: &Form) -> Result<Outcome, Failure> {
+    let mut request = site.request(form)?;
+    if site.name(form).starts_with('#') {
+        // In another version, the position may be another object's.
+        request.base = Some(site.version);
+    } else if let Some(object) = &site.object {
         // Changes to other objects since the form was opened are no conflict.
-        let latest: SiteObjects =
-            client.call(objects_request(form.layout.section, Some(&object.name)))?;
+        let latest = load(client, &site.section.name, Some(&object.name))?;
         if latest.objects.first() != Some(object) {
             return Ok(Outcome::Conflict(latest));
         }
         request.base = Some(latest.version);
     }
     let change = client.send(ops::site_edit().json(), &request)?;
-    let is_hired = form.object.is_none() && form.layout.section == "agent";
+    let is_hired = site.object.is_none() && site.section.name == "agent";
     Ok(Outcome::Saved(
         change,
-        is_hired.then(|| invite(client, &form.name(), form.value(LOGIN))),
+        is_hired.then(|| invite(client, &site.name(form), form.value(LOGIN))),
     ))
 }
 

@@ -1,6 +1,6 @@
-//! The fields of each configuration form, in display order.
+//! Titles, and the leading fields of the most used configuration forms. All other fields come from the site key table.
 
-use crate::console::words::english;
+use crate::console::words::{Translations, english};
 
 /// The pseudo-key for a new object's name.
 pub const NAME: &str = "@name";
@@ -16,7 +16,7 @@ const LIMIT: &str = english("At most the administrator's limit.");
 const DATE: &str = english("For example 2027-01-01.");
 const DIGIT: &str = english("One DTMF digit.");
 
-/// The form of a site file section.
+/// The title and leading fields of a section's form.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Layout {
     /// The section.
@@ -27,12 +27,48 @@ pub struct Layout {
     pub fields: &'static [(&'static str, &'static str, &'static str)],
 }
 
-/// The form of a section.
+/// The layout of a section, if it has one.
 pub fn for_section(section: &str) -> Option<&'static Layout> {
     ALL.iter().find(|layout| layout.section == section)
 }
 
-/// All forms.
+/// The translated title of a section.
+pub fn title(section: &str, words: &Translations) -> String {
+    if let Some(layout) = for_section(section) {
+        return words.translate(layout.title).to_owned();
+    }
+    let english = TITLES
+        .iter()
+        .find(|(name, _)| *name == section)
+        .map(|(_, title)| *title);
+    let title = words.find(&format!("section.{section}")).or(english);
+    title.map_or_else(|| super::label(section), str::to_owned)
+}
+
+/// English titles of the sections whose names are ambiguous.
+const TITLES: [(&str, &str); 19] = [
+    ("case", "Case type"),
+    ("codes", "Feature codes"),
+    ("contact", "Directory contact"),
+    ("copy", "Customer sync"),
+    ("email", "E-mail account"),
+    ("field", "Customer field"),
+    ("flow", "IVR flow"),
+    ("kind", "Record type"),
+    ("language", "Prompt pack"),
+    ("look_up", "Data lookup"),
+    ("page", "Paging group"),
+    ("park", "Call parking"),
+    ("pause", "Not-ready reason"),
+    ("public", "NAT"),
+    ("room", "Conference room"),
+    ("secret", "Secure DTMF capture"),
+    ("target", "KPI target"),
+    ("turn", "TURN server"),
+    ("value", "Calculated value"),
+];
+
+/// All layouts.
 #[rustfmt::skip]
 pub static ALL: &[Layout] = &[
     Layout { section: "agent", title: english("Agent"), fields: &[
@@ -144,6 +180,23 @@ pub static ALL: &[Layout] = &[
         ("consent", english("Consent"), ""),
         ("from", english("Start date"), DATE),
         ("until", english("End date"), DATE),
+    ] },
+    Layout { section: "trunk", title: english("SIP trunk"), fields: &[
+        (NAME, english("Name"), ID),
+        ("destinations", english("Carrier addresses"), ""),
+        ("sources", english("Inbound source IPs"), ""),
+        ("caller_id", english("Caller ID"), ""),
+        ("auth", english("Trunk authentication"), ""),
+        ("registrar", english("SIP registrar"), ""),
+        ("user", english("SIP user"), ""),
+        ("password_file", english("SIP password"), ""),
+        ("realm", english("SIP realm"), ""),
+        ("keys", english("DTMF mode"), ""),
+    ] },
+    Layout { section: "route", title: english("Outbound route"), fields: &[
+        (NAME, english("Prefix or name"), english("Digits set the dial prefix. Empty matches all numbers.")),
+        ("trunk", english("SIP trunk"), ""),
+        ("trunks", english("or failover trunks"), ""),
     ] },
     Layout { section: "skill", title: english("Skill"), fields: &[
         (NAME, english("Skill name"), ID),

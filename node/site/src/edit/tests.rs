@@ -271,7 +271,12 @@ fn supervisors_read_and_roll_back_only_what_they_may_edit() {
         json!([{ "name": "2001", "values": {} }])
     );
     let queues = sales().list(&draft, 1, "queue", None).expect("permitted");
-    assert!(!json!(queues).to_string().contains("main"));
+    let choices: Vec<_> = queues.keys.iter().map(|key| &key.choices).collect();
+    assert!(
+        !json!([queues.objects, choices])
+            .to_string()
+            .contains("main")
+    );
     for (line, is_permitted) in [
         ("update agent s2 name=Sam", true),
         ("update queue main ring_s=9", false),
@@ -308,7 +313,7 @@ fn outcomes_need_an_unscoped_supervisor() {
     let read = run(&Editor::default(), "create outcome sale").expect("permitted");
     assert_eq!(read.site.workplace.outcomes, ["sale"]);
     let refused = run(&sales(), "create outcome sale").err();
-    assert_eq!(refused.map(|fault| fault.code), Some(code::FORBIDDEN));
+    assert_eq!(refused.expect("refused").code, code::FORBIDDEN);
 }
 
 #[test]

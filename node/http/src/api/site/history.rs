@@ -30,8 +30,8 @@ const DIFFS_MAX: usize = 20;
 /// A stored version.
 struct Version {
     row: SiteRow,
-    /// What the token may read of it; empty unless diffs are requested.
-    settings: Settings,
+    /// What the token may read of it; empty unless diffs are requested, and `None` if a file is unavailable.
+    settings: Option<Settings>,
 }
 
 struct History<'c> {
@@ -95,12 +95,17 @@ impl History<'_> {
         let Some(row) = row.await? else {
             return Ok(None);
         };
-        let mut settings = Settings::default();
-        if let Some(editor) = self.editor_at(&row).filter(|_| self.with_diff) {
-            let draft = edits::open(self.context, &row.site, &row.text).await?;
-            settings = edits::blocking(self.context, move || editor.settings(&draft)).await?;
-        }
+        // An unreadable version must not keep the others from being listed and restored.
+        let settings = self.settings(&row).await.ok();
         Ok(Some(Arc::new(Version { row, settings })))
+    }
+
+    async fn settings(&self, row: &SiteRow) -> Result<Settings, ApiError> {
+        let Some(editor) = self.editor_at(row).filter(|_| self.with_diff) else {
+            return Ok(Settings::default());
+        };
+        let draft = edits::open(self.context, &row.site, &row.text).await?;
+        edits::blocking(self.context, move || editor.settings(&draft)).await
     }
 
     /// The token's scope in an earlier version, without the names that had another owner then.
@@ -131,13 +136,13 @@ impl History<'_> {
         let (with_diff, is_admin) = (self.with_diff, self.editor.is_admin);
         let (mut shown, entry) = read_blocking(self.context, move |rows| {
             let mut shown = versions::version(&version.row, active, false);
-            if with_diff {
-                let none = Settings::default();
-                let mut lines = changes(
-                    base.as_ref().map_or(&none, |base| &base.settings),
-                    &version.settings,
-                );
-                if let Some(base) = base.filter(|_| is_admin) {
+            let none = Settings::default();
+            let old = base
+                .as_ref()
+                .map_or(Some(&none), |base| base.settings.as_ref());
+            if with_diff && let Some((old, new)) = old.zip(version.settings.as_ref()) {
+                let mut lines = changes(old, new);
+                if let Some(base) = base.as_ref().filter(|_| is_admin) {
                     lines.extend(secret_history::changed_between(
                         &context,
                         &base.row,

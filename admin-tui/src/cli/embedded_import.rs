@@ -1,0 +1,193 @@
+//! Runs the CLI's importers inside the console. Their output goes to an observer on the importing thread, since
+//! anything printed would corrupt the screen.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use serde_json::Value;
+use strowger_table::Table;
+
+use super::{Session, crm, outbound};
+use crate::client::Client;
+use crate::error::Failure;
+use crate::render::Output;
+
+const SAMPLE_ROWS: usize = 3;
+
+/// `eprintln!` for importers.
+macro_rules! note {
+    ($($format:tt)*) => {
+        $crate::cli::embedded_import::print_note(format!($($format)*))
+    };
+}
+pub(super) use note;
+
+/// What a file contains.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ImportKind {
+    /// A campaign's leads.
+    Leads,
+    /// Customers.
+    Customers,
+}
+
+/// An import to run.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ImportRun {
+    /// The importer.
+    pub kind: ImportKind,
+    /// Its command line arguments.
+    pub arguments: Vec<String>,
+    /// Stops it before the next batch.
+    pub cancel: CancelFlag,
+}
+
+/// A cancellation request, shared with the importing thread.
+#[derive(Clone, Debug, Default)]
+pub struct CancelFlag(Arc<AtomicBool>);
+
+impl CancelFlag {
+    /// Requests cancellation.
+    pub fn set(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+
+    /// True once it was requested.
+    pub fn is_set(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
+impl PartialEq for CancelFlag {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+/// How a column is read.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ColumnPreview {
+    /// Its heading.
+    pub heading: String,
+    /// The field that it is mapped to.
+    pub field: Option<String>,
+    /// Its first values.
+    pub sample: Vec<String>,
+}
+
+/// An importer's output.
+#[derive(Debug)]
+pub enum ImportEvent {
+    /// A pass over a table with these columns and this many rows begins.
+    Pass(Vec<ColumnPreview>, u64),
+    /// The rows done in this pass.
+    Rows(u64),
+    /// A warning, or a rejected row.
+    Note(String),
+    /// The result, as `--json` prints it.
+    Result(Value),
+}
+
+struct Observer {
+    on_event: Box<dyn Fn(ImportEvent)>,
+    cancel: CancelFlag,
+}
+
+thread_local! {
+    static OBSERVER: RefCell<Option<Observer>> = const { RefCell::new(None) };
+}
+
+/// Runs an import to its end. Rejected rows are not a failure.
+pub fn run(
+    client: &Client,
+    import: ImportRun,
+    on_event: impl Fn(ImportEvent) + 'static,
+) -> Result<(), Failure> {
+    let session = Session {
+        client: client.clone(),
+        output: Output::Json,
+    };
+    OBSERVER.set(Some(Observer {
+        on_event: Box::new(on_event),
+        cancel: import.cancel,
+    }));
+    let result = match import.kind {
+        ImportKind::Leads => {
+            parse(&import.arguments).and_then(|verb| outbound::list::run(&session, verb))
+        }
+        ImportKind::Customers => {
+            parse(&import.arguments).and_then(|verb| crm::customer::run(&session, verb))
+        }
+    };
+    OBSERVER.set(None);
+    result.map(drop)
+}
+
+fn parse<V: clap::Subcommand>(arguments: &[String]) -> Result<V, Failure> {
+    let line = ["strowger", "import"]
+        .into_iter()
+        .chain(arguments.iter().map(String::as_str));
+    V::augment_subcommands(clap::Command::new("strowger"))
+        .try_get_matches_from(line)
+        .and_then(|matches| V::from_arg_matches(&matches))
+        .map_err(|error| {
+            let text = error.to_string();
+            Failure::usage(
+                text.lines()
+                    .next()
+                    .unwrap_or_default()
+                    .trim_start_matches("error: "),
+                "correct the field",
+            )
+        })
+}
+
+/// Passes an event to this thread's observer; false if there is none.
+pub(super) fn emit(event: impl FnOnce() -> ImportEvent) -> bool {
+    OBSERVER.with_borrow(|observer| {
+        if let Some(observer) = observer {
+            (observer.on_event)(event());
+        }
+        observer.is_some()
+    })
+}
+
+pub(super) fn print_note(text: String) {
+    if !emit(|| ImportEvent::Note(text.clone())) {
+        eprintln!("{text}");
+    }
+}
+
+pub(super) fn begin_pass(table: &Table) {
+    emit(|| {
+        let rows: Vec<_> = table.rows().take(SAMPLE_ROWS).flatten().collect();
+        let columns = table
+            .columns
+            .iter()
+            .enumerate()
+            .map(|(index, column)| ColumnPreview {
+                heading: column.heading.clone(),
+                field: column.field.clone(),
+                sample: rows
+                    .iter()
+                    .filter_map(|row| row.cells.get(index).cloned())
+                    .collect(),
+            });
+        ImportEvent::Pass(columns.collect(), table.row_count)
+    });
+}
+
+pub(super) fn check_cancelled() -> Result<(), Failure> {
+    if OBSERVER.with_borrow(|observer| {
+        observer
+            .as_ref()
+            .is_some_and(|observer| observer.cancel.is_set())
+    }) {
+        return Err(Failure::usage(
+            "the import was stopped",
+            "import the file again to complete it",
+        ));
+    }
+    Ok(())
+}

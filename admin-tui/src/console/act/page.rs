@@ -1,0 +1,183 @@
+//! Keys and job outcomes of the configuration history and of imports.
+
+use crossterm::event::KeyCode;
+
+use super::Plan;
+use crate::cli::embedded_import::ImportKind;
+use crate::console::app::{App, Effect, Mode, Notice};
+use crate::console::form::Form;
+use crate::console::form::job::{Job, Outcome};
+use crate::console::keys::{ConsoleKeyAction, find_binding};
+use crate::console::page::Page;
+use crate::console::page::history::Stage;
+use crate::console::page::import::{self, ImportPage};
+use crate::console::target::{Target, TargetKind};
+use crate::console::view::View;
+use crate::error::{self, Failure};
+
+impl App {
+    /// Imports leads where campaigns are shown, and customers elsewhere.
+    pub(super) fn plan_import(&self, selected: Option<Target>) -> Plan {
+        let mut targets = selected
+            .iter()
+            .chain(self.opened.iter().map(|page| &page.target));
+        let campaign = targets.find(|target| target.kind == TargetKind::Campaign);
+        if campaign.is_some() || self.view == View::Campaigns {
+            return Plan::Form(Job::Campaigns(campaign.map(|target| target.id.clone())));
+        }
+        self.plan_customer_import()
+    }
+
+    pub(super) fn plan_customer_import(&self) -> Plan {
+        Plan::Fill(Box::new(import::form(
+            ImportKind::Customers,
+            Vec::new(),
+            "",
+            self.translations(),
+        )))
+    }
+
+    pub(super) fn plan_lead_import(
+        &self,
+        campaigns: Vec<String>,
+        selected: Option<String>,
+    ) -> Plan {
+        let words = self.translations();
+        match selected.or_else(|| campaigns.first().cloned()) {
+            Some(campaign) => Plan::Fill(Box::new(import::form(
+                ImportKind::Leads,
+                campaigns,
+                &campaign,
+                words,
+            ))),
+            None => Plan::No(
+                words
+                    .translate("add a campaign first: press M, then N")
+                    .to_owned(),
+            ),
+        }
+    }
+
+    pub(super) fn start_import(
+        &mut self,
+        kind: ImportKind,
+        mut form: Form,
+        is_dry_run: bool,
+    ) -> Vec<Effect> {
+        // A pipe or terminal could not be read twice.
+        if !import::path(&form).is_file() {
+            (form.focus, form.error) = (
+                0,
+                Some(self.translations().translate("no such file").to_owned()),
+            );
+            self.mode = Mode::Form(Box::new(form));
+            return Vec::new();
+        }
+        let page = ImportPage::new(kind, form, is_dry_run);
+        let job = Job::Import(page.run.clone());
+        (self.mode, self.help_scroll) = (Mode::Page(Page::Import(Box::new(page))), 0);
+        vec![Effect::Form(job)]
+    }
+
+    /// Handles a key on a page.
+    pub(in crate::console) fn page_key(&mut self, code: KeyCode) -> Vec<Effect> {
+        let Mode::Page(page) = &mut self.mode else {
+            return Vec::new();
+        };
+        let is_offered = page
+            .keys(self.is_read_only)
+            .iter()
+            .any(|((_, key), _)| *key == code);
+        match (find_binding(code, None).map(|binding| binding.act), page) {
+            (Some(ConsoleKeyAction::Go(step)), Page::History(history))
+                if history.stage == Stage::Versions =>
+            {
+                return history
+                    .step(step, self.drawn.page / 2)
+                    .map(Effect::Form)
+                    .into_iter()
+                    .collect();
+            }
+            (Some(ConsoleKeyAction::Go(step)), _) => {
+                self.help_scroll =
+                    step.apply(self.help_scroll, self.drawn.help_last + 1, self.drawn.page);
+            }
+            (Some(ConsoleKeyAction::Language), _) => self.languages.cycle(),
+            (Some(ConsoleKeyAction::Quit), Page::History(_)) => return vec![Effect::Quit],
+            (Some(ConsoleKeyAction::Show(view)), Page::History(history))
+                if history.stage == Stage::Versions =>
+            {
+                self.show_view(view)
+            }
+            _ if !is_offered => {}
+            (_, Page::History(history)) => {
+                self.help_scroll = 0;
+                match (code, history.rollback()) {
+                    (KeyCode::Enter, _) => history.stage = Stage::Diff,
+                    (KeyCode::Char('r'), Some((version, base))) => {
+                        history.stage = Stage::Previewing;
+                        return vec![Effect::Form(Job::PreviewRollback(version, base))];
+                    }
+                    (KeyCode::Char('y'), Some((version, base))) => {
+                        history.stage = Stage::RollingBack;
+                        return vec![Effect::Form(Job::Rollback(version, base))];
+                    }
+                    _ if history.stage == Stage::Versions => self.mode = Mode::Browse,
+                    _ => history.stage = Stage::Versions,
+                }
+            }
+            (_, Page::Import(import)) => {
+                let (kind, form) = (import.run.kind, import.form.clone());
+                match import.ended {
+                    None => import.run.cancel.set(),
+                    Some(_) if code == KeyCode::Char('y') => {
+                        return self.start_import(kind, form, false);
+                    }
+                    Some(Ok(())) if !import.is_dry_run => self.mode = Mode::Browse,
+                    Some(_) => self.mode = Mode::Form(Box::new(form)),
+                }
+            }
+        }
+        Vec::new()
+    }
+
+    /// Handles the outcome of a page's job.
+    pub(super) fn page_outcome(&mut self, outcome: Result<Outcome, Failure>) {
+        let Mode::Page(page) = &mut self.mode else {
+            return;
+        };
+        match (outcome, page) {
+            (Ok(Outcome::History(older)), Page::History(history)) => history.extend(older),
+            (Ok(Outcome::RollbackPreview(version, diff)), Page::History(history))
+                if history.stage == Stage::Previewing
+                    && history.rollback().is_some_and(|wanted| wanted.0 == version) =>
+            {
+                history.stage = Stage::Confirm(diff);
+            }
+            // The list may be stale, so it is closed.
+            (Err(failure), Page::History(_)) => {
+                let text = error::format_problem_short(&failure.problem());
+                (self.mode, self.notice) = (Mode::Browse, Some(Notice { text, is_bad: true }));
+            }
+            (Ok(Outcome::ImportProgress(event)), Page::Import(import)) => import.record(event),
+            (Ok(Outcome::Imported(Ok(()))), Page::Import(import)) => {
+                import.ended = Some(Ok(()));
+                self.model.books.invalidate(&[]);
+            }
+            (Ok(Outcome::Imported(Err(failure))), Page::Import(import)) => {
+                let why = (!import.run.cancel.is_set())
+                    .then(|| error::format_problem_short(&failure.problem()));
+                if import.is_dry_run {
+                    self.mode = Mode::Form(Box::new(Form {
+                        error: why,
+                        ..import.form.clone()
+                    }));
+                } else {
+                    import.ended = Some(Err(why.unwrap_or_default()));
+                }
+            }
+            // The outcome of an earlier job.
+            _ => {}
+        }
+    }
+}

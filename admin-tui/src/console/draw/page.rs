@@ -1,0 +1,149 @@
+//! Draws the configuration history and imports.
+
+use ratatui::layout::Rect;
+
+use super::canvas::{Canvas, below, line};
+use crate::console::app::App;
+use crate::console::grid::Tone;
+use crate::console::mouse::ClickAction;
+use crate::console::page::Page;
+use crate::console::page::history::{HistoryPage, Stage};
+use crate::console::words::english;
+use crate::text;
+
+/// Draws a page, and returns the number of lines by which it can scroll.
+pub fn page(canvas: &mut Canvas<'_>, mut area: Rect, app: &App, page: &Page) -> usize {
+    let (words, theme, width) = (app.translations(), canvas.theme, usize::from(area.width));
+    let (title, paragraphs) = match page {
+        Page::Import(import) => (import.title(), import.lines(words, width)),
+        Page::History(history) => {
+            if history.stage == Stage::Versions {
+                area = below(area, versions(canvas, area, app, history) + 1);
+            }
+            (diff_title(app, history), history.lines(words))
+        }
+    };
+    let mut lines = Vec::new();
+    for (paragraph, tone) in &paragraphs {
+        let paragraph = text::sanitise(paragraph);
+        if text::width(&paragraph) <= width {
+            lines.push((paragraph.into_owned(), *tone));
+        } else {
+            lines.extend(
+                text::wrap(&paragraph, width)
+                    .into_iter()
+                    .map(|line| (line, *tone)),
+            );
+        }
+    }
+    let last = lines
+        .len()
+        .saturating_sub(usize::from(area.height.saturating_sub(1)));
+    let first = app.help_scroll.min(last);
+    let x = canvas.put(area, (0, 0), &text::sanitise(&title), theme.heading());
+    if last > 0 {
+        canvas.put(
+            area,
+            (x + 2, 0),
+            &format!("↕ {}/{}", first + 1, lines.len()),
+            theme.tone(Tone::Dim),
+        );
+    }
+    for (y, (text, tone)) in (1..area.height).zip(lines.iter().skip(first)) {
+        canvas.put(area, (0, y), text, theme.tone(*tone));
+    }
+    last
+}
+
+fn diff_title(app: &App, history: &HistoryPage) -> String {
+    let words = app.translations();
+    if let (Stage::Confirm(_), Some((version, _))) = (&history.stage, history.rollback()) {
+        return words.format(
+            "Roll back to version {n}? This changes:",
+            &[("n", &version.to_string())],
+        );
+    }
+    let Some(version) = history.versions.get(history.selected) else {
+        return String::new();
+    };
+    let mut parts = vec![words.format("Version {n}", &[("n", &version.version.to_string())])];
+    parts.extend(version.author.iter().chain(&version.operation).cloned());
+    parts.join(" · ")
+}
+
+/// Draws the list in at most half of the area, and returns its height.
+fn versions(canvas: &mut Canvas<'_>, area: Rect, app: &App, history: &HistoryPage) -> u16 {
+    let (words, theme) = (app.translations(), canvas.theme);
+    let width = usize::from(area.width);
+    let row = |cells: [&str; 4]| {
+        let cells = cells
+            .into_iter()
+            .zip([9, 17, width / 7, width.saturating_sub(29 + width / 7)]);
+        cells
+            .map(|(cell, width)| text::fit(&text::sanitise(cell), width))
+            .collect::<Vec<_>>()
+            .join(" ")
+    };
+    canvas.put(
+        area,
+        (0, 0),
+        words.translate("Configuration history"),
+        theme.heading(),
+    );
+    let headings = [
+        english("VERSION"),
+        english("APPLIED"),
+        english("AUTHOR"),
+        english("CHANGE"),
+    ];
+    canvas.put(
+        area,
+        (0, 1),
+        &row(headings.map(|heading| words.translate(heading))),
+        theme.tone(Tone::Dim),
+    );
+    let shown = usize::from(area.height / 2)
+        .saturating_sub(2)
+        .max(1)
+        .min(history.versions.len());
+    let first = (history.selected + 1).saturating_sub(shown);
+    for (y, (index, version)) in
+        (2..).zip(history.versions.iter().enumerate().skip(first).take(shown))
+    {
+        let (marker, style) = if index == history.selected {
+            ('>', theme.selected())
+        } else {
+            (' ', theme.tone(Tone::Plain))
+        };
+        let number = format!(
+            "{marker} {}{}",
+            version.version,
+            if version.current { " ●" } else { "" }
+        );
+        let minute: String = text::local(&version.applied_at, &app.model.zone())
+            .chars()
+            .take(16)
+            .collect();
+        let change = version
+            .diff
+            .iter()
+            .flatten()
+            .take(8)
+            .cloned()
+            .collect::<Vec<_>>()
+            .join("; ");
+        canvas.put(
+            area,
+            (0, y),
+            &row([
+                &number,
+                &minute,
+                version.author.as_deref().unwrap_or("-"),
+                &change,
+            ]),
+            style,
+        );
+        canvas.add_hit_area(line(area, y), ClickAction::Answer(index));
+    }
+    u16::try_from(shown + 2).unwrap_or(area.height)
+}

@@ -1,0 +1,156 @@
+//! The form widget, and the forms derived from site keys.
+
+use serde_json::json;
+use strowger_api::SiteObjects;
+
+use super::*;
+use crate::console::words::Languages;
+
+fn loaded(section: &str, keys: &[&str], values: &Value) -> SiteObjects {
+    let keys: Vec<Value> = keys
+        .iter()
+        .map(|key| match *key {
+            "queues" => {
+                json!({ "name": key, "kind": "list of strings", "choices": ["main", "销售"] })
+            }
+            _ => json!({ "name": key, "kind": "string", "choices": [] }),
+        })
+        .collect();
+    let loaded = json!({ "version": 1, "keys": keys, "section": site::assumed_section(section),
+        "objects": [{ "name": "a1", "values": values }] });
+    serde_json::from_value(loaded).expect("objects")
+}
+
+fn press(form: &mut Form, keys: &str) {
+    for key in keys.chars() {
+        form.handle_key(match key {
+            '←' => KeyCode::Left,
+            '→' => KeyCode::Right,
+            '\t' => KeyCode::Tab,
+            letter => KeyCode::Char(letter),
+        });
+    }
+}
+
+fn request(form: &Form) -> Value {
+    json!(
+        form.site()
+            .expect("a site form")
+            .request(form)
+            .expect("a request")
+    )
+}
+
+#[test]
+fn only_own_changes_are_sent_after_a_conflict() {
+    let words = Translations::default();
+    let agent = |name: &str| {
+        loaded(
+            "agent",
+            &["name", "queues"],
+            &json!({ "name": name, "queues": ["main"] }),
+        )
+    };
+    let mut form = site::form(&agent("Amy"), &words);
+    press(&mut form, "伟←王\t,→");
+    assert_eq!(
+        request(&form)["edits"][0]["values"],
+        json!({ "name": "王伟", "queues": "main, 销售" })
+    );
+    site::rebase(&mut form, &agent("Bob"), &words);
+    assert_eq!(form.value("name"), "Bob");
+    assert_eq!(
+        request(&form)["edits"][0]["values"],
+        json!({ "queues": "main, 销售" })
+    );
+}
+
+#[test]
+fn a_typed_secret_is_sent_only_as_a_file() {
+    let trunk = loaded(
+        "trunk",
+        &["password_file"],
+        &json!({ "password_file": "shared.secret" }),
+    );
+    let mut form = site::form(&trunk, &Translations::default());
+    press(&mut form, "←,pw");
+    let request = request(&form);
+    let path = request["edits"][0]["values"]["password_file"]
+        .as_str()
+        .expect("a path");
+    assert!(path.starts_with("trunk-"), "{path}");
+    assert_eq!(request["attachments"][path], "LHB3");
+}
+
+#[test]
+fn ambiguous_site_values_are_edited_as_toml() {
+    for value in [
+        json!("two\nlines"),
+        json!(["a, b"]),
+        json!([]),
+        json!({ "+49": "007" }),
+        json!([{ "say": "\"Hi\"", "tries": 2 }]),
+    ] {
+        let parsed: Value =
+            toml::from_str(&format!("v = {}", site::input_text(&value))).expect("TOML");
+        assert_eq!(parsed["v"], value);
+    }
+    assert_eq!(site::input_text(&json!({ "french": 3 })), "french=3");
+}
+
+#[test]
+fn values_are_typed_and_an_invalid_one_gets_the_focus() {
+    let fields = vec![
+        Field::new("tags", "", FieldKind::List).value(&json!(["a, b"])),
+        Field::new("limit.calls", "", FieldKind::Integer).required(true),
+    ];
+    let mut form = Form::new(String::new(), fields, Purpose::Import(ImportKind::Leads));
+    for (keys, error) in [
+        ("", Some("this field is required")),
+        ("x", Some("enter an integer")),
+        ("7", None),
+    ] {
+        press(&mut form, keys);
+        form.validate(&Translations::default());
+        assert_eq!((form.focus, form.error.as_deref()), (1, error));
+    }
+    assert_eq!(
+        json!(form.values()),
+        json!({ "tags": ["a, b"], "limit": { "calls": 7 } })
+    );
+    assert_eq!(json!(form.changes()), json!({ "limit": { "calls": 7 } }));
+}
+
+#[test]
+fn every_section_has_a_translated_form_with_all_its_keys() {
+    let reference = include_str!("../../../../docs/reference/site-file.md");
+    let languages = Languages::load(Some("zh")).expect("built in");
+    let (words, mut untranslated) = (languages.current(), Vec::new());
+    let sections: Vec<&str> = reference.split("```toml\n").skip(1).collect();
+    assert!(sections.len() > 50);
+    for text in sections {
+        let mut lines = text.lines().take_while(|line| *line != "```");
+        let section = lines.next().expect("a header").trim_matches(['[', ']']);
+        let keys: Vec<&str> = lines
+            .filter_map(|line| Some(line.trim_start_matches("# or ").split_once(" = ")?.0))
+            .filter(|key| key.starts_with(char::is_alphabetic))
+            .collect();
+        let form = site::form(&loaded(section, &keys, &json!({})), words);
+        for key in keys {
+            let field = form
+                .fields
+                .iter()
+                .find(|field| field.key.split('.').next() == Some(key));
+            if words.translate(&field.expect(key).label).is_ascii() {
+                untranslated.push(format!("key.{key}"));
+            }
+        }
+        if form.title.is_ascii() {
+            untranslated.push(format!("section.{section}"));
+        }
+    }
+    assert!(
+        untranslated.is_empty(),
+        "zh-site.toml lacks {untranslated:?}"
+    );
+}

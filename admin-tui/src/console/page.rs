@@ -1,0 +1,34 @@
+//! Modal full-screen pages: the configuration history, and file imports.
+
+pub mod history;
+pub mod import;
+
+use crossterm::event::KeyCode;
+
+use self::history::HistoryPage;
+use self::import::ImportPage;
+
+/// A key's name and code, and the English word for what it does.
+pub type PageKey = ((&'static str, KeyCode), &'static str);
+
+const ESC: (&str, KeyCode) = ("Esc", KeyCode::Esc);
+const YES: (&str, KeyCode) = ("y", KeyCode::Char('y'));
+
+/// An open page.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Page {
+    /// The configuration history.
+    History(Box<HistoryPage>),
+    /// An import's preview, progress or result.
+    Import(Box<ImportPage>),
+}
+
+impl Page {
+    /// The keys for the key bar.
+    pub fn keys(&self, is_read_only: bool) -> Vec<PageKey> {
+        match self {
+            Self::History(page) => page.keys(is_read_only),
+            Self::Import(page) => page.keys(),
+        }
+    }
+}
