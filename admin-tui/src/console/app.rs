@@ -307,7 +307,8 @@ impl App {
                 self.link.trouble = Some(crate::text::sanitise(&why).into_owned());
                 Vec::new()
             }
-            Msg::Resize | Msg::Tick => Vec::new(),
+            Msg::Tick => self.advance_bulk(),
+            Msg::Resize => Vec::new(),
         };
         if may_change_rows {
             self.grids.clear();

@@ -12,11 +12,15 @@ use crate::console::app::{App, Effect, Mode};
 use crate::console::ask::PromptPurpose;
 use crate::console::grid::CursorMove;
 use crate::console::keys::{BINDINGS, Binding, ConsoleKeyAction, Verb, find_binding};
+use crate::console::need::key_priority;
 use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
 use crate::console::views::target_name;
 use crate::error::{self, Exit, Failure};
 use crate::text;
+
+/// The error code of the command rate limit.
+const BUSY: &str = "SW0610";
 
 /// The marks of the current list.
 #[derive(Debug, Default)]
@@ -106,8 +110,9 @@ fn bulk_binding(verb: Verb, kind: TargetKind) -> Option<&'static Binding> {
         PassOn | Park => kind == TargetKind::Conversation,
         Pause | Ready | SignIn | SignOut | Message | HelpSeen | Acknowledge | First | HangUp
         | Review | CallBack | Cancel | Retry | Dismiss | Forward | Silence | Ring | PutBack
-        | Open | Close | Follow | List | Assign | Note | Settle | Reopen | Halt | Resume
-        | TakeOut => true,
+        | Open | Close | Follow | List | Assign | Note | Settle | Reopen | Halt | Resume => true,
+        // Draining every node would stop the cluster.
+        TakeOut => kind == TargetKind::Trunk,
         _ => false,
     };
     BINDINGS
@@ -189,6 +194,13 @@ impl App {
                     prompt.then = PromptPurpose::Bulk(verb);
                     return Plan::Ask(prompt);
                 }
+                // The list does not tell which phones had DND on before.
+                (Plan::Now(action), _) if target.kind == TargetKind::Phone => {
+                    Plan::Now(UserAction {
+                        back: None,
+                        ..action
+                    })
+                }
                 (plan, _) => plan,
             };
             steps.push(self.bulk_step(&[target], plan));
@@ -261,6 +273,11 @@ impl App {
             .find(|step| step.state == StepState::Sent && step.action.as_ref() == Some(action))?;
         step.state = match outcome {
             Ok(()) => StepState::Done,
+            // The next tick retries it.
+            Err(failure) if failure.problem().code == BUSY => {
+                step.state = StepState::Pending;
+                return Some(Vec::new());
+            }
             Err(failure) => StepState::Failed(error::format_problem_short(&failure.problem())),
         };
         // Every remaining row would wait for the same timeout.
@@ -274,10 +291,16 @@ impl App {
     }
 
     /// Sends the next request, or finishes. Failed and unsent rows stay marked for a retry.
-    fn advance_bulk(&mut self) -> Vec<Effect> {
+    pub(in crate::console) fn advance_bulk(&mut self) -> Vec<Effect> {
         let Mode::Bulk(run) = &mut self.mode else {
             return Vec::new();
         };
+        if matches!(run.phase, Phase::Preview | Phase::Finished)
+            || run.steps.iter().any(|step| step.state == StepState::Sent)
+        {
+            return Vec::new();
+        }
+        self.is_dirty = true;
         if run.phase == Phase::Running
             && let Some(step) = run
                 .steps
@@ -337,13 +360,20 @@ impl App {
         Plan::No(self.translations().translate("no change needed").to_owned())
     }
 
-    /// True if the agent is in the verb's target state already. Undoing a no-op would change that state.
+    /// True if the row is in the verb's target state already. Undoing a no-op would change that state.
     fn is_redundant(&self, verb: Verb, target: &Target) -> bool {
+        if matches!(
+            verb,
+            Verb::Halt | Verb::Resume | Verb::TakeOut | Verb::PutBack
+        ) {
+            return key_priority(&self.model, verb, target).is_none();
+        }
         let agent = self
             .model
             .agent(&target.id)
             .filter(|_| target.kind == TargetKind::Agent);
         agent.is_some_and(|agent| match verb {
+            Verb::Ready => matches!(agent.state.as_str(), "ready" | "signed_out"),
             Verb::SignIn => agent.state != "signed_out",
             Verb::SignOut => agent.state == "signed_out",
             Verb::Pause => matches!(agent.state.as_str(), "paused" | "signed_out"),

@@ -10,6 +10,9 @@ const NAME_COLUMNS: [&str; 8] = [
     "QUEUE", "AGENT", "TEAM", "CAMPAIGN", "TRUNK", "MAILBOX", "NAME", "ID",
 ];
 
+/// With more names, trying every position of the ellipsis would delay the redraw.
+const SEARCHED_NAMES_MAX: usize = 500;
+
 /// The columns that fit into a given space.
 #[derive(Clone, Debug)]
 pub struct Layout {
@@ -83,10 +86,13 @@ impl Grid {
 
 /// A tail length that keeps `names` distinct in `width` columns: none if possible, otherwise preferably half.
 fn distinct_tail(names: &HashSet<&str>, width: usize) -> Option<usize> {
-    [0, width / 2].into_iter().chain(1..width).find(|tail| {
-        let mut seen = HashSet::new();
-        names
-            .iter()
-            .all(|name| text::width(name) <= width || seen.insert(text::ends(name, width, *tail)))
-    })
+    [0, width / 2]
+        .into_iter()
+        .chain((1..width).filter(|_| names.len() <= SEARCHED_NAMES_MAX))
+        .find(|tail| {
+            let mut seen = HashSet::new();
+            names.iter().all(|name| {
+                text::width(name) <= width || seen.insert(text::ends(name, width, *tail))
+            })
+        })
 }

@@ -102,6 +102,20 @@ fn each_row_has_a_result_and_unfinished_rows_stay_marked() {
 }
 
 #[test]
+fn rate_limited_row_is_retried_on_the_next_tick() {
+    let mut desk = floor();
+    let first = sent(desk.keys("3*oy")).expect("a request");
+    assert_eq!(sent(desk.send(Msg::Tick)), None);
+    let body = json!({ "error": { "code": "SW0610", "what": "rate limit" } }).to_string();
+    let busy = crate::client::failure_from_response(&endpoint("127.0.0.1"), 503, &body);
+    assert_eq!(
+        sent(desk.send(Msg::Outcome(first.clone(), Err(busy)))),
+        None
+    );
+    assert_eq!(sent(desk.send(Msg::Tick)), Some(first));
+}
+
+#[test]
 fn agents_already_in_the_state_are_skipped() {
     let mut desk = Desk::new();
     desk.keys("3*o");
