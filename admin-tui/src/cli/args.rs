@@ -314,6 +314,8 @@ pub enum Verb {
         #[command(subcommand)]
         verb: super::pbx::blocklist::BlocklistVerb,
     },
+    /// Show who was waiting, and what each agent was doing, at a past time
+    Replay(super::statistics::replay::ReplayArgs),
     /// Search calls, notes, conversations, cases and transcripts
     Search(Box<super::search::SearchArgs>),
     /// Read and search call transcripts

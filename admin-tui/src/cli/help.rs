@@ -23,7 +23,7 @@ const GROUPS: [(&str, &str); 9] = [
     ),
     (
         "Reporting",
-        "stats target cdr search report query statement",
+        "stats target cdr search replay report query statement",
     ),
     ("Workforce planning", "forecast staffing shift"),
     ("Security", "user token audit ban limit"),

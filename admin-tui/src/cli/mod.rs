@@ -193,6 +193,7 @@ fn carry_out(
         Verb::Actor { verb } => cluster::actor::run(&session()?, verb),
         Verb::Blocklist { verb } => pbx::blocklist::run(&session()?, verb),
         Verb::Fax { verb } => fax::run(&session()?, verb),
+        Verb::Replay(args) => statistics::replay::run(&session()?, args),
         Verb::Search(args) => search::run(&session()?, *args),
         Verb::Transcript { verb } => transcript::run(&session()?, verb),
         Verb::Training { verb } => training::run(&session()?, verb),

@@ -183,6 +183,10 @@ impl App {
                     None => Vec::new(),
                 }
             }
+            PromptPurpose::Time(view) => {
+                self.go_to_time(view, &answer);
+                Vec::new()
+            }
             PromptPurpose::Team => {
                 self.show_team(&answer);
                 Vec::new()
@@ -282,6 +286,8 @@ impl App {
             | TargetKind::Queue
             | TargetKind::Mailbox
             | TargetKind::Talk
+            | TargetKind::Past
+            | TargetKind::Ladder
             | TargetKind::Talks
             | TargetKind::Cases
             | TargetKind::Tasks
@@ -768,9 +774,10 @@ impl App {
             },
             PromptPurpose::Config(choice) => self.plan_choice(choice, answer),
             PromptPurpose::Serve(service) => self.plan_customer_action(service, &answer),
-            PromptPurpose::Team | PromptPurpose::Phone(_) | PromptPurpose::Command(_) => {
-                self.no_plan()
-            }
+            PromptPurpose::Team
+            | PromptPurpose::Time(_)
+            | PromptPurpose::Phone(_)
+            | PromptPurpose::Command(_) => self.no_plan(),
         }
     }
 

@@ -204,11 +204,11 @@ pub struct App {
     pub(super) haste: InputGuard,
     /// Why the exchange refuses to tell something.
     refusals: BTreeMap<Topic, String>,
-    filters: BTreeMap<View, String>,
+    pub(super) filters: BTreeMap<View, String>,
     /// The rows that the user has chosen.
     pub(super) selections: BTreeMap<Pane, Selection>,
     sorts: BTreeMap<Pane, Sort>,
-    grids: GridCache,
+    pub(super) grids: GridCache,
 }
 
 impl App {
@@ -314,6 +314,9 @@ impl App {
             self.grids.clear();
         }
         self.track_transfers(&effects);
+        if self.is_dirty {
+            self.sync_past(now);
+        }
         let due = self.model.books.take_due(self.subscriptions(), now);
         effects.extend(due.into_iter().map(Effect::Ask));
         effects
@@ -460,7 +463,7 @@ impl App {
     pub fn bindings(&self, now: Instant) -> impl Iterator<Item = &'static Binding> {
         let kind = self.selected(now).map(|target| target.kind);
         let may_change = !self.is_read_only;
-        let all = BINDINGS.iter();
+        let all = BINDINGS.iter().filter(|one| self.fits_view(one.act));
         all.filter(move |one| one.applies_to(kind) && (may_change || !one.act.is_mutating()))
     }
 
@@ -598,6 +601,11 @@ impl App {
             ConsoleKeyAction::Quit => return vec![Effect::Quit],
             ConsoleKeyAction::ReadOnly => self.is_read_only = !self.is_read_only,
             ConsoleKeyAction::Bell => self.toggle_bell(),
+            ConsoleKeyAction::Past(key) => self.past_key(key, now),
+            ConsoleKeyAction::Show(View::FullText) => {
+                self.show_view(View::FullText);
+                return self.dispatch(ConsoleKeyAction::Find, now);
+            }
             ConsoleKeyAction::Show(view) => self.show_view(view),
             ConsoleKeyAction::Next => self.turn_to(1),
             ConsoleKeyAction::Previous => self.turn_to(-1),
@@ -663,6 +671,7 @@ impl App {
 
     /// Shows a view from its beginning.
     pub(super) fn show_view(&mut self, view: View) {
+        self.close_intervals();
         self.view = view;
         self.marks.rows.clear();
         self.opened.clear();
@@ -704,6 +713,7 @@ impl App {
             return;
         }
         match target.kind {
+            TargetKind::Past => return self.open_past_row(&target.id),
             TargetKind::List => {
                 let view = View::ALL.into_iter().find(|view| view.title() == target.id);
                 return self.show_view(view.unwrap_or(View::Now));
@@ -738,6 +748,9 @@ impl App {
     fn back(&mut self) {
         if self.opened.pop().is_some() {
             return self.ask_anew();
+        }
+        if self.close_intervals() {
+            return;
         }
         if !self.marks.rows.is_empty() {
             return self.marks.rows.clear();

@@ -55,6 +55,8 @@ pub enum PromptPurpose {
     Config(super::act::config::Choice),
     /// The user sits at the phone, and perhaps wants something there.
     Phone(Option<PhoneAction>),
+    /// This view goes to the time or day.
+    Time(super::view::View),
     /// The command is carried out.
     Command(Vec<ConsoleKeyAction>),
 }

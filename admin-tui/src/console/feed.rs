@@ -167,6 +167,7 @@ fn fetch(client: &Client, ask: &FetchRequest) -> Result<TopicResponse, Failure> 
         Topic::Targets => {
             TopicResponse::Targets((client.get(path)?, client.call(ops::canary_list())?))
         }
+        Topic::Past | Topic::PastDetail => super::past::fetch(client, ask.topic, path)?,
         Topic::History => TopicResponse::History(PathResponse::new(path, client.get(path)?)),
         Topic::Recordings => TopicResponse::Recordings(client.get(path)?),
     })

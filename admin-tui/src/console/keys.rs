@@ -4,6 +4,7 @@
 use crossterm::event::KeyCode;
 
 use super::grid::CursorMove;
+use super::past::PastKey;
 use super::target::TargetKind;
 use super::view::View;
 
@@ -151,6 +152,8 @@ pub enum ConsoleKeyAction {
     Team,
     /// Turns the order round.
     Turn,
+    /// Looks at another time.
+    Past(PastKey),
     /// Shows or hides the help.
     Help,
     /// Begins to type a command.
@@ -301,12 +304,19 @@ pub static BINDINGS: &[Binding] = bindings![
     "r" [Char('r')] "clear override" "business hours: clear the override" [Hours] Do(Verb::Follow);
     "E" [Char('E')] "edit" "edit the settings of the selected row" [Agent, TargetKind::Queue, Hours, Phone, TargetKind::Mailbox, Campaign, Trunk] Do(Verb::Edit);
     "U" [Char('U')] "import" "import a file: leads in a campaign, customers elsewhere" [] ConsoleKeyAction::Import;
+    "F" [Char('F')] "SIP ladder" "call: SIP ladder (administrators)" [Call, Talk] ConsoleKeyAction::Past(PastKey::Ladder);
     "u" [Char('u')] "undo" "undo the last action" [] ConsoleKeyAction::Undo;
     ":" [Char(':')] "go to" "find a view or command by name" [] ConsoleKeyAction::Command;
     "?" [Char('?')] "keys" "this help" [] ConsoleKeyAction::Help;
     "q" [Char('q')] "quit" "quit (also Ctrl-C)" [] ConsoleKeyAction::Quit;
     "L" [Char('L')] "language" "switch language" [] ConsoleKeyAction::Language;
     "P" [Char('P')] "my phone" "set your extension" [] ConsoleKeyAction::Phone;
+    "B" [Char('B')] "replay" "replay a past time, or the selected call" [] ConsoleKeyAction::Past(PastKey::Replay);
+    "[" [Char('[')] "earlier" "previous day or minute; older results" [] ConsoleKeyAction::Past(PastKey::Step(-1));
+    "]" [Char(']')] "later" "next day or minute; newer results" [] ConsoleKeyAction::Past(PastKey::Step(1));
+    "<" [Char('<')] "-5 s" "replay: five seconds earlier" [] ConsoleKeyAction::Past(PastKey::Seconds(-5));
+    ">" [Char('>')] "+5 s" "replay: five seconds later" [] ConsoleKeyAction::Past(PastKey::Seconds(5));
+    "=" [Char('=')] "jump" "jump to a day or time" [] ConsoleKeyAction::Past(PastKey::GoTo);
     "1" [Char('1')] "" "overview" [] ConsoleKeyAction::Show(View::Now);
     "2" [Char('2')] "" "queues" [] ConsoleKeyAction::Show(View::Queues);
     "3" [Char('3')] "" "agents" [] ConsoleKeyAction::Show(View::Agents);

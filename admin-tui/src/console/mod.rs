@@ -39,6 +39,7 @@ mod mouse;
 mod need;
 mod page;
 mod passing;
+pub(crate) mod past;
 mod paths;
 mod target;
 pub(crate) mod terminal;

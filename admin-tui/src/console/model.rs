@@ -12,6 +12,7 @@ use strowger_api::{
 use strowger_api::{Canary, KpiTarget};
 
 use super::due::{FetchScheduler, Freshness};
+use super::past::{PastModel, PastResponse};
 use super::trial::{DryRunPage, DryRunProgress};
 use crate::text;
 
@@ -102,6 +103,10 @@ pub enum Topic {
     Targets,
     /// Recordings.
     Recordings,
+    /// The list of a replay, a day or a full-text search.
+    Past,
+    /// The hours of its selected row, or a SIP ladder.
+    PastDetail,
     /// Finished calls that match a search.
     History,
 }
@@ -160,6 +165,7 @@ impl Topic {
             | Self::Steps
             | Self::Members
             | Self::History | Self::Recordings => Freshness::News,
+            Self::Past | Self::PastDetail => Freshness::Seldom,
             Self::Talks | Self::CaseKinds | Self::Causes | Self::Reports | Self::Targets | Self::Unwritten => {
                 Freshness::Seldom
             }
@@ -172,6 +178,8 @@ impl Topic {
             self,
             Self::Talks
                 | Self::Cases
+                | Self::Past
+                | Self::PastDetail
                 | Self::Causes
                 | Self::Tasks
                 | Self::Trial
@@ -330,6 +338,8 @@ pub enum TopicResponse {
     Targets((Vec<KpiTarget>, Vec<Canary>)),
     /// To [`Topic::Recordings`].
     Recordings(Vec<Recording>),
+    /// To [`Topic::Past`] or [`Topic::PastDetail`].
+    Past(Topic, Box<PastResponse>),
     /// To [`Topic::History`].
     History(PathResponse<Option<api::CdrPage>>),
 }
@@ -381,6 +391,7 @@ impl TopicResponse {
             Self::Unwritten(_) => Topic::Unwritten,
             Self::Targets(_) => Topic::Targets,
             Self::Recordings(_) => Topic::Recordings,
+            Self::Past(topic, _) => *topic,
             Self::History(_) => Topic::History,
         }
     }
@@ -518,6 +529,8 @@ pub struct Model {
     pub recordings: Vec<Recording>,
     /// The latest search of finished calls.
     pub history: PathResponse<Option<api::CdrPage>>,
+    /// Replay, daily figures, full-text search and SIP ladders.
+    pub past: PastModel,
     /// Which requests are due.
     pub books: FetchScheduler,
     clock: Option<(i64, Instant)>,
@@ -585,6 +598,7 @@ impl Model {
             TopicResponse::Reports(reports) => put(&mut self.reports, reports),
             TopicResponse::Unwritten(calls) => put(&mut self.unwritten, calls),
             TopicResponse::Targets(targets) => put(&mut self.targets, targets),
+            TopicResponse::Past(topic, response) => self.past.update(topic, *response),
             TopicResponse::History(told) => put(&mut self.history, told),
             TopicResponse::Recordings(recordings) => put(&mut self.recordings, recordings),
         }

@@ -67,6 +67,8 @@ pub fn key_priority(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
         | TargetKind::Hours
         | TargetKind::Customer
         | TargetKind::Talk
+        | TargetKind::Past
+        | TargetKind::Ladder
         | TargetKind::Talks
         | TargetKind::Cases
         | TargetKind::Tasks

@@ -39,6 +39,10 @@ pub enum TargetKind {
     Customer,
     /// A call that is over.
     Talk,
+    /// A row of a replay or of a day's figures. Live actions do not apply to it.
+    Past,
+    /// A call's SIP ladder, or one of its steps as `CALL#STEP`.
+    Ladder,
     /// A quality review.
     Review,
     /// Today's calls with an outcome. The id has `queue` or `agent`, its name, the beginning of the day and the

@@ -5,6 +5,7 @@ mod bulk;
 mod conversations;
 mod monitoring;
 mod passing;
+mod past;
 mod service;
 
 use std::time::{Duration, Instant};

@@ -60,6 +60,16 @@ named_enum! {
         Actors = "Actors",
         /// Real-time schedule adherence.
         Adherence = "Adherence",
+        /// A day's statistics by queue.
+        QueueStatistics = "Queue statistics",
+        /// A day's statistics by agent.
+        AgentStatistics = "Agent statistics",
+        /// A day's forecast against its shifts.
+        Staffing = "Staffing",
+        /// The floor at a past instant.
+        Replay = "Replay",
+        /// Full-text search of the history.
+        FullText = "Full-text search",
         /// Everybody whose name or number contains what is typed.
         Anyone = "Search",
     }
@@ -76,6 +86,9 @@ impl View {
         let synonyms = [
             (Self::Now, "dashboard"),
             (Self::Phones, "registrations extensions"),
+            (Self::QueueStatistics, "stats yesterday"),
+            (Self::Staffing, "forecast coverage tomorrow"),
+            (Self::FullText, "fulltext"),
             (Self::Nodes, "cluster"),
             (Self::History, "cdr log"),
             (Self::Reviews, "quality qa scorecards calibration"),
@@ -123,6 +136,11 @@ impl View {
             Self::History => Topic::History,
             Self::Actors => Topic::Actors,
             Self::Adherence => Topic::Adherence,
+            Self::Replay
+            | Self::QueueStatistics
+            | Self::AgentStatistics
+            | Self::Staffing
+            | Self::FullText => Topic::Past,
             Self::Anyone => Topic::Customers,
         }
     }

@@ -85,6 +85,8 @@ impl App {
             (Some(TargetKind::Step), _) => &[Topic::Steps],
             (Some(TargetKind::Segment), _) => &[Topic::Steps, Topic::Members],
             (Some(TargetKind::Report), _) => &[Topic::Reports],
+            (Some(TargetKind::Ladder), _)
+            | (None, View::QueueStatistics | View::AgentStatistics) => &[Topic::PastDetail],
             (Some(_), _) => &[],
             (None, View::Agents | View::Adherence) => &[Topic::Agents, Topic::Calls],
             // Questions about a customer name campaigns, and those about a case its steps as well.
@@ -160,6 +162,8 @@ impl App {
             Topic::Reports => ops::report_list().to_string(),
             Topic::Unwritten => ops::write_back_list().to_string(),
             Topic::Targets => ops::target_list().to_string(),
+            Topic::Past => self.model.past.list_path(self.view)?,
+            Topic::PastDetail => self.past_detail_path()?,
             Topic::History if self.view == View::Anyone && self.filter().trim().is_empty() => {
                 return None;
             }

@@ -105,6 +105,10 @@ shapes! {
     /// A result of the full-text search.
     SEARCH_HIT: ["TIME" "at", "KIND" "kind", "ID" "id", "CUSTOMER" "customer", "AGENT" "agent", "TEXT" "snippet"],
         csv ["at" "kind" "id" "queue" "agent" "customer" "snippet"];
+    /// A waiting contact or an agent in a replay.
+    REPLAY: ["AGENT" "agent", "STATE" "state", "TIME" "state_ms", "TOTAL" "total_ms", "DETAIL" "detail",
+        "QUEUE" "queue", "CUSTOMER" "party", "CONTACT" "contact"],
+        csv ["agent" "name" "state" "state_ms" "total_ms" "detail" "queue" "party" "contact"];
     /// A transcript in a search.
     TRANSCRIPT: ["RECORDING" "recording", "STARTED" "began_at", "QUEUE" "queue", "AGENTS" "agents",
         "STATE" "state", "KEYWORDS" "keywords", "TEXT" "text"],

@@ -18,8 +18,8 @@ pub const ROWS_SETTLE: Duration = Duration::from_millis(50);
 /// that never rests, the figures of the day may then be off by one.
 pub const PAST_TRIES: usize = 5;
 
-/// Stored quarters of an hour that one response may read; a wider range is refused.
-pub const QUARTERS_READ_MAX: usize = 200_000;
+/// Stored quarters of an hour that one response may read; a wider range is refused. It covers a day of 3,000 agents.
+pub const QUARTERS_READ_MAX: usize = 320_000;
 
 /// Stored quarters read at a time.
 pub const QUARTERS_PER_READ: usize = 1_024;

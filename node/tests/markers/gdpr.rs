@@ -202,7 +202,7 @@ async fn assert_erasure(fixture: &Fixture) {
     assert_none(faults);
 }
 
-async fn erase(fixture: &Fixture) {
+pub(super) async fn erase(fixture: &Fixture) {
     let context = &fixture.bench.context;
     start_erasure(fixture).await;
     let job = tokio::spawn(strowger_gdpr::search::run(Arc::clone(context)));

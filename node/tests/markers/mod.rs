@@ -10,6 +10,7 @@ mod fixture;
 mod gdpr;
 mod operations;
 mod portal;
+mod replay;
 pub(super) mod requests;
 mod search;
 mod snapshot;

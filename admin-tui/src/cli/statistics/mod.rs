@@ -2,5 +2,6 @@
 
 pub mod figures;
 pub mod query;
+pub mod replay;
 pub mod report;
 pub mod statement;

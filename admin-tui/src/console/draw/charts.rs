@@ -209,7 +209,7 @@ fn bars(canvas: &mut Canvas<'_>, area: Rect, trend: &Trend) {
 }
 
 /// The cells of a bar, from the bottom up. Zero is a thin line, unlike a missing sample.
-fn bar(value: u64, top: u64, height: u16) -> impl Iterator<Item = &'static str> {
+pub(super) fn bar(value: u64, top: u64, height: u16) -> impl Iterator<Item = &'static str> {
     let height = u64::from(height);
     let eighths = 1 + value
         .saturating_mul((height * 8).saturating_sub(1))

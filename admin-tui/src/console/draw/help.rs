@@ -54,6 +54,10 @@ fn describe(view: View) -> (Option<TargetKind>, &'static str) {
         View::Reviews => (Some(TargetKind::Review), english("Disputes, then the latest quality reviews. ! marks a failed one.")),
         View::Actors => (None, english("Running actors, with their nodes and restarts.")),
         View::Adherence => (Some(TargetKind::Agent), english("Agents against their shifts, now and today.")),
+        View::QueueStatistics | View::AgentStatistics => (None, english("A day's calls, with charts of the selected row. Open a row for its hours, and an hour for its replay.")),
+        View::Staffing => (None, english("The forecast against the shifts, for each pool of queues that share agents. Open a row for its half hours.")),
+        View::Replay => (Some(TargetKind::Talk), english("The floor at a past time. TIME runs up to that instant, and TOTAL to the end of the wait or state. The header stays live.")),
+        View::FullText => (Some(TargetKind::Talk), english("/ searches calls, notes, conversations, cases and transcripts")),
         View::Anyone => (None, english("Searches agents, queues, customers, and live and finished calls.")),
     }
 }
@@ -65,6 +69,7 @@ fn entries(app: &App, width: usize, now: Instant) -> Vec<Entry> {
     let group = |binding: &Binding| match binding.act {
         // Other views show these keys in their tabs.
         ConsoleKeyAction::Show(_) => (app.view == View::Now).then_some(1),
+        act if !app.fits_view(act) => None,
         _ if binding.on.is_empty() => Some(2),
         _ => kinds
             .iter()

@@ -7,6 +7,7 @@ use ratatui::layout::Rect;
 use super::canvas::{Canvas, below, line};
 use crate::console::app::App;
 use crate::console::grid::{Grid, Tone};
+use crate::console::model::Topic;
 use crate::console::mouse::ClickAction;
 use crate::console::view::{Pane, View};
 use crate::console::views::{self, Line, LineStyle};
@@ -27,6 +28,9 @@ const PANE_WIDTH: u16 = 58;
 
 /// The list of the present view.
 pub fn view(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
+    if app.view.topic() == Topic::Past {
+        return super::past::view(canvas, area, app, now);
+    }
     let part = app.focus();
     let grid = app.grid(part, now);
     let dim = canvas.theme.tone(Tone::Dim);

@@ -17,6 +17,7 @@ mod gauges;
 mod help;
 mod list;
 mod page;
+mod past;
 mod popup;
 mod theme;
 
@@ -36,6 +37,8 @@ use super::keys::{BINDINGS, Binding, ConsoleKeyAction, Verb};
 use super::model::Topic;
 use super::mouse::ClickAction;
 use super::need;
+use super::past::PastKey;
+use super::target::TargetKind;
 use super::view::{Pane, View};
 use super::views::{percent, problem_count};
 use crate::limits;
@@ -332,7 +335,7 @@ fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         let typed = format!("{}{cursor}", text::sanitise(app.filter()));
         let x = canvas.put(area, (x, 0), &typed, theme.strong());
         // Of customers only those are known that were found.
-        if !matches!(app.view, View::Anyone | View::History) {
+        if !matches!(app.view, View::Anyone | View::History | View::FullText) {
             let (found, all) = (grid.rows.len().to_string(), grid.total.to_string());
             let values = [("found", found.as_str()), ("all", all.as_str())];
             let found = words.format("  {found} of {all}", &values);
@@ -531,7 +534,15 @@ fn commands(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
             (app.view == View::Agents).then_some((1, 9))
         }
         (ConsoleKeyAction::ToggleMark, _) => app.shows_list().then_some((2, 1)),
-        (ConsoleKeyAction::Find, _) if app.view == View::History => Some((0, 1)),
+        (ConsoleKeyAction::Find, _) if matches!(app.view, View::History | View::FullText) => {
+            Some((0, 1))
+        }
+        (ConsoleKeyAction::Past(PastKey::Replay), _) => target
+            .as_ref()
+            .filter(|target| matches!(target.kind, TargetKind::Talk | TargetKind::Unreached))
+            .map(|_| (1, 1)),
+        (ConsoleKeyAction::Past(PastKey::Ladder), _) => Some((1, 8)),
+        (ConsoleKeyAction::Past(_), _) => Some((0, 3)),
         (ConsoleKeyAction::Do(verb @ Verb::Acknowledge), Some(target))
             if app.view == View::Alarms =>
         {

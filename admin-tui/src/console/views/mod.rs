@@ -237,6 +237,11 @@ pub fn grid(part: Pane, look: &ViewContext<'_>, filter: &str) -> Grid {
         Pane::List(view) => view,
     };
     let grid = match view {
+        View::Replay
+        | View::QueueStatistics
+        | View::AgentStatistics
+        | View::Staffing
+        | View::FullText => return super::past::grid(look, view, filter),
         View::Queues => queues::grid(look),
         View::Agents => agents::grid(look),
         View::Calls => calls::grid(look),
@@ -299,7 +304,11 @@ pub fn all_headings() -> impl Iterator<Item = &'static str> {
         &reviews::COLUMNS,
         &history::COLUMNS,
     ];
-    let heads = all.into_iter().flatten().map(|column| column.head);
+    let heads = all
+        .into_iter()
+        .flatten()
+        .chain(super::past::columns())
+        .map(|column| column.head);
     heads.filter(|head| !head.is_empty())
 }
 
@@ -330,6 +339,8 @@ pub fn main_topic(kind: TargetKind) -> Option<Topic> {
         | TargetKind::Message
         | TargetKind::Phone
         | TargetKind::Node
+        | TargetKind::Past
+        | TargetKind::Ladder
         | TargetKind::Trunk
         | TargetKind::Actor
         | TargetKind::Channel
@@ -399,7 +410,8 @@ fn known(target: &Target, look: &ViewContext<'_>) -> Vec<Line> {
         TargetKind::Hours => machines::hours_detail(look, id),
         TargetKind::Node => nodes::detail(look, id),
         TargetKind::Trunk => trunks::detail(look, id),
-        TargetKind::Cases | TargetKind::List => Vec::new(),
+        TargetKind::Ladder => super::past::ladder::detail(look, id),
+        TargetKind::Past | TargetKind::Cases | TargetKind::List => Vec::new(),
     }
 }
 
@@ -527,6 +539,8 @@ pub fn target_name(model: &Model, target: &Target) -> String {
         | TargetKind::Node
         | TargetKind::Trunk
         | TargetKind::Actor
+        | TargetKind::Past
+        | TargetKind::Ladder
         | TargetKind::Review
         | TargetKind::Channel
         | TargetKind::Hours
@@ -542,6 +556,8 @@ pub fn target_name(model: &Model, target: &Target) -> String {
 /// A thing as the way to it names it.
 pub fn breadcrumb(model: &Model, words: &Translations, target: &Target) -> String {
     match target.kind {
+        TargetKind::Ladder if target.id.contains('#') => words.translate("full text").to_owned(),
+        TargetKind::Ladder => words.translate("SIP ladder").to_owned(),
         TargetKind::Trial => words.translate("dry run").to_owned(),
         TargetKind::Message if mailboxes::is_greeting(model, &target.id) => {
             words.translate("personal greeting").to_owned()
@@ -563,7 +579,7 @@ fn maybe_text(text: &str) -> Option<&str> {
 }
 
 /// The tone of an agent's state.
-fn agent_tone(state: &str) -> Tone {
+pub fn agent_tone(state: &str) -> Tone {
     match state {
         "ready" => Tone::Good,
         "paused" | "no_phone" => Tone::Warn,

@@ -27,7 +27,7 @@ operations! {
         "figures" [Queues, Queues, No], Standard, errors [400];
     /// Returns the floor at a past instant: who was waiting, and what each agent was doing.
     floor_replay(): GET "/v1/replay" query(ReplayQuery) -> Replay,
-        "replay" [Queues, Queues, No], Standard, errors [400, 404, 503];
+        "replay" [Queues, Queues, No], Standard, errors [400, 404, 503], ui [Hidden];
     /// Lists scheduled reports, each with the end of its last period and the node that generated it.
     report_list(): GET "/v1/reports" -> [Report],
         "report list" [All, All, No], Standard,

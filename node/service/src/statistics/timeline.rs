@@ -45,7 +45,7 @@ pub(crate) fn chat_waits(row: &ConversationRow) -> Vec<QueueWait<'_>> {
     waits
 }
 
-/// The agents with a leg in a call.
+/// The agents who were ringing or connected in a call.
 pub(crate) fn call_agents(cdr: &CdrRow, at: TimeMs) -> Vec<&AgentId> {
     let placed = cdr
         .counted
@@ -60,7 +60,14 @@ pub(crate) fn call_agents(cdr: &CdrRow, at: TimeMs) -> Vec<&AgentId> {
         .legs
         .iter()
         .filter(|leg| (leg.started_at..leg.ended_at.unwrap_or(cdr.ended_at)).contains(&at));
-    let agents = legs.filter_map(|leg| match &leg.role {
+    let segments = cdr
+        .segments
+        .iter()
+        .filter(|one| (one.from..one.to.unwrap_or(cdr.ended_at)).contains(&at));
+    let roles = legs
+        .map(|leg| &leg.role)
+        .chain(segments.flat_map(|one| one.with.iter().chain([&one.party])));
+    let agents = roles.filter_map(|role| match role {
         LegRole::Agent(agent) => Some(agent),
         LegRole::Caller => placed.and_then(|one| one.agent.as_ref()).or(dialler),
         LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => None,

@@ -1,0 +1,153 @@
+//! A call's SIP ladder, and its messages in full.
+
+use jiff::Timestamp;
+use strowger_api::{Ladder, LadderStep, ops};
+
+use super::PastData;
+use crate::console::grid::{Tone, text_cell};
+use crate::console::target::{Target, TargetKind};
+use crate::console::views::{Line, LineStyle, ViewContext};
+use crate::text;
+
+/// The text width of an 80-column terminal.
+const WIDTH: usize = 76;
+/// The label on an arrow.
+const LABEL_WIDTH: usize = 26;
+
+/// The request for `CALL` or `CALL#STEP`.
+pub(super) fn path(id: &str) -> String {
+    ops::call_ladder(id.split_once('#').map_or(id, |(call, _)| call)).to_string()
+}
+
+/// The ladder of `CALL`, or the message or event `CALL#STEP`.
+pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
+    match (look.model.past.detail_at(&path(id)), id.split_once('#')) {
+        (Some(PastData::Ladder(ladder)), None) => diagram(look, id, ladder),
+        (Some(PastData::Ladder(ladder)), Some((_, index))) => {
+            let step = index
+                .parse()
+                .ok()
+                .and_then(|index: usize| ladder.steps.get(index));
+            step.map(full_text).unwrap_or_default()
+        }
+        (Some(PastData::Refused(why)), _) => wrapped(why, Tone::Warn),
+        // It stands for the first step, or the input guard would take the response for a moved selection.
+        (_, None) => vec![Line {
+            target: Some(Target::new(TargetKind::Ladder, &format!("{id}#0"))),
+            ..line(look.translate("loading…"), Tone::Dim)
+        }],
+        _ => wrapped(look.translate("loading…"), Tone::Dim),
+    }
+}
+
+fn diagram(look: &ViewContext<'_>, call: &str, ladder: &Ladder) -> Vec<Line> {
+    let mut lines = Vec::new();
+    for node in &ladder.silent_nodes {
+        lines.extend(wrapped(
+            &look.format(
+                "{node} is not responding; its SIP messages are missing",
+                &[("node", node.as_str())],
+            ),
+            Tone::Warn,
+        ));
+    }
+    if ladder.steps.iter().all(|step| step.text.is_none()) {
+        lines.extend(wrapped(
+            look.translate("no SIP trace: nodes retain only recent messages"),
+            Tone::Warn,
+        ));
+    }
+    let width = ladder
+        .steps
+        .iter()
+        .map(|step| text::width(peer(step)))
+        .max()
+        .unwrap_or(0);
+    for (index, step) in ladder.steps.iter().enumerate() {
+        let time = step.at.parse::<Timestamp>().map(|at| {
+            at.to_zoned(look.model.zone())
+                .strftime("%T%.3f")
+                .to_string()
+        });
+        let (arrow, tone) = arrow(step);
+        let drawn = format!(
+            "{} {} {arrow}",
+            time.unwrap_or_default(),
+            text::fit_right(peer(step), width)
+        );
+        lines.push(Line {
+            target: Some(Target::new(TargetKind::Ladder, &format!("{call}#{index}"))),
+            ..line(&drawn, tone)
+        });
+    }
+    lines
+}
+
+fn peer(step: &LadderStep) -> &str {
+    let address = if step.is_sent { &step.to } else { &step.from };
+    address.as_deref().unwrap_or_default()
+}
+
+/// Peers are on the left, and the cluster is on the right.
+fn arrow(step: &LadderStep) -> (String, Tone) {
+    if step.text.is_none() {
+        return (format!("│   {}", step.what), Tone::Dim);
+    }
+    let start = step.what.trim_start_matches("SIP/2.0 ");
+    let (label, tone) = match start.chars().next() {
+        Some('1' | '3') => (start, Tone::Plain),
+        Some('2') => (start, Tone::Good),
+        Some('4'..='6') => (start, Tone::Warn),
+        _ => (start.split(' ').next().unwrap_or(start), Tone::Plain),
+    };
+    let label = text::fit(&text::sanitise(label), LABEL_WIDTH);
+    let label = label.trim_end();
+    let shaft = "─".repeat(LABEL_WIDTH.saturating_sub(text::width(label)));
+    let (left, right) = if step.is_sent {
+        ("│<─", "─┤")
+    } else {
+        ("├──", ">│")
+    };
+    (
+        format!(
+            "{left} {label} {shaft}{right} {}",
+            step.node.as_deref().unwrap_or_default()
+        ),
+        tone,
+    )
+}
+
+fn full_text(step: &LadderStep) -> Vec<Line> {
+    let fields = step.fields.iter().filter(|(_, value)| !value.is_null());
+    let fields =
+        fields.map(|(name, value)| format!("{name}: {}", crate::render::cell(name, value)));
+    let body = step
+        .text
+        .as_ref()
+        .unwrap_or(&step.what)
+        .lines()
+        .map(str::to_owned);
+    body.chain(fields)
+        .flat_map(|one| {
+            if one.is_empty() {
+                vec![line("", Tone::Plain)]
+            } else {
+                wrapped(&one, Tone::Plain)
+            }
+        })
+        .collect()
+}
+
+fn wrapped(long: &str, tone: Tone) -> Vec<Line> {
+    text::wrap(&text::sanitise(long), WIDTH)
+        .iter()
+        .map(|part| line(part, tone))
+        .collect()
+}
+
+fn line(text: &str, tone: Tone) -> Line {
+    Line {
+        shape: LineStyle::Text(text_cell(text).tone(tone)),
+        target: None,
+    }
+}

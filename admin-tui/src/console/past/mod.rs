@@ -1,0 +1,248 @@
+//! Views of another time than now: replay, daily statistics, staffing, full-text search and SIP ladders.
+//!
+//! A response is stored with its request's path, so that one day's figures never appear under another's heading.
+
+pub mod day;
+mod input;
+pub mod ladder;
+pub mod replay;
+pub mod search;
+
+use jiff::Span;
+use jiff::civil::Date;
+use strowger_api::{self as api, ops};
+
+pub use self::input::PastKey;
+use super::grid::{Cell, Grid, Selection, Tone, text_cell};
+use super::model::{Topic, TopicResponse};
+use super::view::View;
+use super::views::ViewContext;
+use crate::client::Client;
+use crate::error::{Failure, format_problem_short};
+
+/// The body of a response.
+#[derive(Clone, Debug, PartialEq)]
+pub enum PastData {
+    /// The floor at an instant.
+    Replay(api::Replay),
+    /// Statistics by subject or interval.
+    Statistics(Vec<api::CallStats>),
+    /// The forecast against the shifts.
+    Coverage(api::Coverage),
+    /// Search results.
+    Search(api::SearchPage),
+    /// A SIP trace.
+    Ladder(api::Ladder),
+    /// The node's error.
+    Refused(String),
+}
+
+/// A response to [`Topic::Past`] or [`Topic::PastDetail`].
+#[derive(Clone, Debug, PartialEq)]
+pub struct PastResponse {
+    /// The request's path.
+    pub path: String,
+    /// Its result.
+    pub data: PastData,
+}
+
+/// What these views ask for, and the responses.
+#[derive(Debug, Default)]
+pub struct PastModel {
+    list: Option<PastResponse>,
+    /// The selected row's intervals, or the open ladder.
+    detail: Option<PastResponse>,
+    /// The replay's time: as typed, until the node has resolved it.
+    instant: Option<String>,
+    /// The call from which the replay was opened.
+    call: Option<String>,
+    today: Option<Date>,
+    statistics_day: Option<Date>,
+    staffing_day: Option<Date>,
+    /// The charted queue, agent or pool.
+    subject: Option<String>,
+    /// Its intervals are listed instead of all subjects.
+    shows_intervals: bool,
+    /// The selection to return to from there.
+    subject_selection: Option<Selection>,
+    terms: String,
+    /// The cursors that lead to the current page of results.
+    cursors: Vec<String>,
+}
+
+impl PastModel {
+    /// Stores a response. True if it differs from the last.
+    pub fn update(&mut self, topic: Topic, mut response: PastResponse) -> bool {
+        // Otherwise a relative time would move with each refresh.
+        if let PastData::Replay(replay) = &response.data
+            && response.path == self.replay_path()
+        {
+            self.instant = Some(replay.at.clone());
+            response.path = self.replay_path();
+        }
+        let slot = if topic == Topic::Past {
+            &mut self.list
+        } else {
+            &mut self.detail
+        };
+        let is_new = slot.as_ref() != Some(&response);
+        *slot = Some(response);
+        is_new
+    }
+
+    /// The request for a view's list.
+    pub fn list_path(&self, view: View) -> Option<String> {
+        match view {
+            View::Replay => Some(self.replay_path()),
+            View::Staffing => Some(
+                ops::shift_coverage()
+                    .param("period", self.day(view)?)
+                    .to_string(),
+            ),
+            View::FullText => search::path(&self.terms, self.cursors.last()),
+            _ => self.statistics_path(view, None),
+        }
+    }
+
+    fn chart_path(&self, view: View) -> Option<String> {
+        self.statistics_path(view, Some(self.subject.clone()?))
+    }
+
+    fn replay_path(&self) -> String {
+        let call = self.call.clone().filter(|_| self.instant.is_none());
+        ops::floor_replay()
+            .params(&[("at", self.instant.clone()), ("call", call)])
+            .to_string()
+    }
+
+    fn statistics_path(&self, view: View, name: Option<String>) -> Option<String> {
+        let of = match view {
+            View::QueueStatistics => "queue",
+            View::AgentStatistics => "agent",
+            _ => return None,
+        };
+        let (day, by) = (
+            self.day(view)?,
+            if name.is_some() { "hour" } else { "whole" },
+        );
+        let request = ops::statistics_intervals()
+            .param("of", of)
+            .param("by", by)
+            .param("from", day);
+        Some(
+            request
+                .param("to", day.tomorrow().ok()?)
+                .params(&[("name", name)])
+                .to_string(),
+        )
+    }
+
+    fn day(&self, view: View) -> Option<Date> {
+        match view {
+            View::Staffing => self.staffing_day.or_else(|| add_days(self.today?, 1)),
+            _ => self.statistics_day.or_else(|| add_days(self.today?, -1)),
+        }
+    }
+
+    fn listed(&self, view: View) -> Option<&PastData> {
+        let path = self.list_path(view)?;
+        Some(&self.list.as_ref().filter(|one| one.path == path)?.data)
+    }
+
+    fn detail_at(&self, path: &str) -> Option<&PastData> {
+        Some(&self.detail.as_ref().filter(|one| one.path == path)?.data)
+    }
+
+    /// True if a view has a list to draw.
+    pub fn has_list(&self, view: View) -> bool {
+        match view {
+            View::Replay => self.floor().is_some(),
+            _ => self
+                .listed(view)
+                .is_some_and(|data| !matches!(data, PastData::Refused(_))),
+        }
+    }
+
+    /// The last replay, which stays on the screen while the next step loads.
+    fn floor(&self) -> Option<&api::Replay> {
+        match &self.list.as_ref()?.data {
+            PastData::Replay(replay) => Some(replay),
+            _ => None,
+        }
+    }
+}
+
+fn add_days(day: Date, days: i64) -> Option<Date> {
+    day.checked_add(Span::new().try_days(days).ok()?).ok()
+}
+
+/// Performs a request of these views.
+pub fn fetch(client: &Client, topic: Topic, path: &str) -> Result<TopicResponse, Failure> {
+    let is = |route: &str| path.split('?').next() == Some(route);
+    let result = if is(ops::floor_replay::OPERATION.path) {
+        client.get(path).map(PastData::Replay)
+    } else if is(ops::statistics_intervals::OPERATION.path) {
+        client.get(path).map(PastData::Statistics)
+    } else if is(ops::shift_coverage::OPERATION.path) {
+        client.get(path).map(PastData::Coverage)
+    } else if is(ops::history_search::OPERATION.path) {
+        search::fetch(client, path).map(PastData::Search)
+    } else {
+        client.get(path).map(PastData::Ladder)
+    };
+    let data = match result {
+        Err(
+            failure @ Failure::Answered {
+                status: Some(_), ..
+            },
+        ) => PastData::Refused(format_problem_short(&failure.problem())),
+        other => other?,
+    };
+    Ok(TopicResponse::Past(
+        topic,
+        Box::new(PastResponse {
+            path: path.to_owned(),
+            data,
+        }),
+    ))
+}
+
+/// A view's list.
+pub fn grid(look: &ViewContext<'_>, view: View, filter: &str) -> Grid {
+    match view {
+        View::Replay => replay::grid(look).filtered(filter),
+        View::FullText => search::grid(look),
+        // The filter has selected the subject.
+        _ if look.model.past.shows_intervals => day::grid(look, view),
+        _ => day::grid(look, view).filtered(filter),
+    }
+}
+
+/// The lines above a list: its time, a summary, and what it lacks.
+pub fn summary(look: &ViewContext<'_>, view: View) -> Vec<Cell> {
+    let past = &look.model.past;
+    let mut lines = match view {
+        View::Replay => replay::summary(look),
+        View::FullText => search::summary(look),
+        _ => day::summary(look, view),
+    };
+    if let Some(PastData::Refused(why)) = past.listed(view) {
+        lines.push(text_cell(why).tone(Tone::Warn));
+    } else if !past.has_list(view) && past.list_path(view).is_some() {
+        lines.push(text_cell(look.translate("loading…")).tone(Tone::Dim));
+    }
+    lines
+}
+
+/// The headings of all lists.
+#[cfg(test)]
+pub fn columns() -> impl Iterator<Item = &'static super::grid::Column> {
+    let days = day::QUEUES
+        .iter()
+        .flatten()
+        .chain(day::AGENTS.iter().flatten());
+    days.chain(&day::POOLS)
+        .chain(&day::COVERAGE)
+        .chain(&replay::COLUMNS)
+        .chain(&search::COLUMNS)
+}

@@ -1,0 +1,187 @@
+//! The floor at a past instant: waiting contacts, then agents by state.
+
+use std::cmp::Reverse;
+
+use jiff::Timestamp;
+use strowger_api::{ReplayAgent, ReplayContact, ReplayWait};
+
+use super::PastModel;
+use crate::console::grid::{
+    Cell, Column, Grid, Row, Tone, duration_cell, left, optional_text_cell, priority_column, right,
+    row, text_cell,
+};
+use crate::console::target::{Target, TargetKind};
+use crate::console::view::View;
+use crate::console::views::{ViewContext, agent_label, agent_tone};
+use crate::console::words::english;
+
+/// The columns of the list.
+pub static COLUMNS: [Column; 7] = [
+    left("NAME", 14),
+    left("STATE", 9),
+    right("TIME", 5),
+    right("TOTAL", 5),
+    priority_column("DETAILS", 14),
+    left("QUEUE", 9),
+    left("TEAM", 6),
+];
+
+/// Agents who were not on a call come first, since they explain a wait.
+const STATES: [&str; 7] = [
+    "ready", "paused", "no_phone", "wrap_up", "offered", "held", "talking",
+];
+
+/// Describes an entry of a replay's `gaps`, in English.
+pub fn describe_gap(gap: &str) -> &str {
+    match gap {
+        "catching_up" => english("the reporting database is catching up"),
+        "no_quorum" => english("this node has no quorum"),
+        "expired" => english("records of that time have expired"),
+        "agent_states" => english("agent states were not yet recorded"),
+        other => other,
+    }
+}
+
+pub(super) fn summary(look: &ViewContext<'_>) -> Vec<Cell> {
+    let Some(floor) = look.model.past.floor() else {
+        return Vec::new();
+    };
+    let time = floor.at.parse::<Timestamp>().map(|at| {
+        at.to_zoned(look.model.zone())
+            .strftime("%F %T %Z")
+            .to_string()
+    });
+    let mut title = look.format(
+        "REPLAY {time}",
+        &[("time", time.as_deref().unwrap_or(&floor.at))],
+    );
+    if look.model.past.listed(View::Replay).is_none() {
+        title = format!("{title} {}", look.translate("loading…"));
+    }
+    let agents = STATES.map(|state| {
+        (
+            state,
+            floor
+                .agents
+                .iter()
+                .filter(|agent| agent.state == state)
+                .count(),
+        )
+    });
+    let shown = agents
+        .into_iter()
+        .filter(|(state, count)| *count > 0 || *state == "ready");
+    let counts = std::iter::once(("queued", floor.waiting.len())).chain(shown);
+    let counts: Vec<String> = counts
+        .map(|(state, count)| format!("{} {count}", look.display_state(state)))
+        .collect();
+    let mut lines = vec![text_cell(&title), text_cell(&counts.join(" · "))];
+    lines.extend(floor.gaps.iter().map(|gap| {
+        text_cell(&look.format(
+            "may be incomplete: {why}",
+            &[("why", look.translate(describe_gap(gap)))],
+        ))
+        .tone(Tone::Warn)
+    }));
+    lines
+}
+
+pub(super) fn grid(look: &ViewContext<'_>) -> Grid {
+    let floor = look.model.past.floor();
+    let mut rows: Vec<Row> = floor
+        .iter()
+        .flat_map(|floor| &floor.waiting)
+        .map(|wait| wait_row(look, wait))
+        .collect();
+    rows.sort_by_key(|row| !row.is_urgent);
+    let mut agents: Vec<&ReplayAgent> = floor.iter().flat_map(|floor| &floor.agents).collect();
+    agents.sort_by_cached_key(|agent| {
+        (
+            STATES.iter().position(|state| *state == agent.state),
+            Reverse(agent.state_ms),
+        )
+    });
+    rows.extend(agents.into_iter().map(|agent| agent_row(look, agent)));
+    Grid::new(&COLUMNS, rows, look.words)
+}
+
+/// What an agent's row opens: their contact, or else the agent.
+pub(super) fn agent_target(past: &PastModel, id: &str) -> Target {
+    let agent = past
+        .floor()
+        .and_then(|floor| floor.agents.iter().find(|agent| agent.id == id));
+    match agent.and_then(|agent| agent.contact.as_ref()) {
+        Some(contact) => Target::new(contact_kind(contact), &contact.id),
+        None => Target::new(TargetKind::Agent, id),
+    }
+}
+
+fn wait_row(look: &ViewContext<'_>, wait: &ReplayWait) -> Row {
+    let (contact, result) = (&wait.contact, wait.result.as_deref());
+    let then = result.map(|result| {
+        look.format(
+            "then {result}",
+            &[("result", look.display_state(result).as_str())],
+        )
+    });
+    let tone = if matches!(result, Some("abandoned" | "node_lost")) {
+        Tone::Bad
+    } else {
+        Tone::Plain
+    };
+    let cells = vec![
+        text_cell(&contact_label(look, contact)),
+        text_cell(&look.display_state("queued")).tone(Tone::Warn),
+        duration_cell(Some(wait.wait_ms)),
+        duration_cell(wait.total_ms),
+        optional_text_cell(then.as_deref()).tone(tone),
+        optional_text_cell(contact.queue.as_deref()),
+        text_cell(""),
+    ];
+    row(contact_kind(contact), &contact.id, cells)
+        .with_alias(contact.number.as_deref())
+        .urgent(look.model.past.call.as_ref() == Some(&contact.id))
+}
+
+fn agent_row(look: &ViewContext<'_>, agent: &ReplayAgent) -> Row {
+    let (contact, queues) = (agent.contact.as_ref(), agent.queues.join(", "));
+    let state = match contact.map(contact_kind) {
+        Some(TargetKind::Conversation) => look.translate("chatting").to_owned(),
+        _ => look.display_state(&agent.state),
+    };
+    let details = contact.map(|contact| contact_label(look, contact));
+    let cells = vec![
+        text_cell(&agent_label(agent.name.as_deref(), &agent.id)),
+        text_cell(&state).tone(agent_tone(&agent.state)),
+        duration_cell(Some(agent.state_ms)),
+        duration_cell(agent.total_ms),
+        optional_text_cell(details.as_deref().or(agent.reason.as_deref())),
+        text_cell(
+            contact
+                .and_then(|contact| contact.queue.as_ref())
+                .unwrap_or(&queues),
+        ),
+        optional_text_cell(agent.team.as_deref()),
+    ];
+    row(TargetKind::Past, &agent.id, cells).with_alias(Some(&queues))
+}
+
+fn contact_kind(contact: &ReplayContact) -> TargetKind {
+    if contact.channel == "voice" {
+        TargetKind::Talk
+    } else {
+        TargetKind::Conversation
+    }
+}
+
+fn contact_label(look: &ViewContext<'_>, contact: &ReplayContact) -> String {
+    let who = contact
+        .name
+        .as_deref()
+        .or(contact.number.as_deref())
+        .unwrap_or(look.translate("anonymous"));
+    match contact_kind(contact) {
+        TargetKind::Talk => who.to_owned(),
+        _ => look.format("chat: {who}", &[("who", who)]),
+    }
+}
