@@ -35,6 +35,7 @@ mod compat;
 mod complaint;
 mod connector_api;
 mod console;
+mod console_tasks;
 mod continuous_backup;
 mod conversations;
 mod corrections;
