@@ -34,7 +34,7 @@ mod transcript;
 mod trunk;
 mod voicemail;
 
-pub use self::recording::create_recording_link;
+pub use self::recording::{create_recording_link, external_endpoint};
 pub use self::site::edit::{edit_request, objects_request, setting_text};
 
 use std::cell::OnceCell;

@@ -7,8 +7,11 @@ pub mod bulk;
 mod caller;
 pub mod config;
 mod conversation;
+mod hours;
+pub mod menu;
 mod page;
 mod recording;
+mod resource;
 mod service;
 mod team;
 
@@ -23,19 +26,13 @@ use super::ask::{
     CustomerAction, InputPrompt, PhoneAction, PromptChoice, PromptInputMode, PromptPurpose,
     PromptReply,
 };
-use super::keys::{BINDINGS, ConsoleKeyAction, Verb};
+use super::keys::{ConsoleKeyAction, Verb};
+use super::resource::invocation::{Invocation, OperationRequest};
 use super::target::{Target, TargetKind};
-use super::view::View;
 use super::views::{agent_label, breadcrumb, target_name};
-use super::words::{english, with_aliases};
+use super::words::english;
 use crate::error::{self, Failure};
 use crate::text;
-
-/// Deeds without a key, because nothing takes them back: words by which people look for them, and the commands.
-const ELSEWHERE: [(&str, &str); 1] = [(
-    "delete forget remove",
-    english("permanently erase a customer: strowger customer erase ID"),
-)];
 
 /// A priority above all others; the exchange cuts it to the highest there is.
 const FIRST: i64 = i64::MAX;
@@ -47,6 +44,8 @@ pub enum WriteRequest {
     Command(Action),
     /// The method, target and body of another request.
     Request(&'static str, String, Value),
+    /// A generic action, whose response is shown.
+    Operation(Box<OperationRequest>),
 }
 
 impl WriteRequest {
@@ -80,6 +79,8 @@ pub(super) enum Plan {
     Bulk(Box<bulk::BulkRun>),
     /// Something has to be known first.
     Ask(InputPrompt),
+    /// A generic action starts.
+    Invoke(Box<Invocation>),
     /// This is opened.
     Show(Target),
     /// This form is opened.
@@ -116,16 +117,24 @@ impl App {
     /// Begins what a key stands for that needs a thing or an answer.
     pub(super) fn plan_for(&mut self, act: ConsoleKeyAction, now: Instant) -> Vec<Effect> {
         let plan = match act {
-            ConsoleKeyAction::Command => Plan::Ask(self.commands(now)),
+            ConsoleKeyAction::Command => Plan::Ask(self.palette(now)),
             ConsoleKeyAction::Team => self.plan_team_filter(),
             ConsoleKeyAction::Phone => Plan::Ask(self.phone_question(None)),
+            ConsoleKeyAction::New if self.listing().is_some() => self.plan_new_resource(),
             ConsoleKeyAction::New => self.plan_new(),
             ConsoleKeyAction::Import => self.plan_import(self.intended_target(now)),
             ConsoleKeyAction::Settings => self.plan_sections(config::Choice::Section),
-            ConsoleKeyAction::Tell(text) => {
-                Plan::No(self.translations().translate(text).to_owned())
-            }
+            ConsoleKeyAction::Menu => self.plan_action_menu(now),
             ConsoleKeyAction::Do(verb) => match self.intended_target(now) {
+                Some(target)
+                    if matches!(
+                        (verb, target.kind),
+                        (_, TargetKind::Resource) | (Verb::Edit, TargetKind::Customer)
+                    ) =>
+                {
+                    self.plan_for_resource(verb, &target)
+                }
+                Some(target) if verb == Verb::NightMode => self.plan_night_mode(&target, now),
                 Some(target) if verb == Verb::Move => self.plan_move_prompt(&target),
                 Some(target) if self.is_bulk(verb, target.kind) => self.plan_marked(verb, None),
                 Some(target) => self.plan(verb, &target),
@@ -145,6 +154,7 @@ impl App {
             Plan::Ask(question) => self.mode = Mode::Ask(question),
             Plan::Fill(form) => self.mode = Mode::Form(form),
             Plan::Form(job) => return vec![Effect::Form(job)],
+            Plan::Invoke(invocation) => return self.invoke(*invocation),
             Plan::Show(target) => self.open_page(target),
             Plan::Link(call) => return vec![Effect::Link(call)],
             Plan::No(text) => {
@@ -170,8 +180,8 @@ impl App {
         };
         match question.then {
             PromptPurpose::Command(acts) => {
-                let act = place.and_then(|place| acts.get(place).copied());
-                act.map_or_else(Vec::new, |act| self.dispatch(act, now))
+                let act = place.and_then(|place| acts.into_iter().nth(place));
+                act.map_or_else(Vec::new, |act| self.run_menu_command(act, now))
             }
             PromptPurpose::Phone(wanted) => {
                 self.phone = Some(answer).filter(|answer| !answer.is_empty());
@@ -280,7 +290,7 @@ impl App {
             TargetKind::Conversation | TargetKind::MessageProblem => {
                 self.plan_for_conversation(verb, target)
             }
-            TargetKind::Actor
+            TargetKind::Resource
             | TargetKind::Channel
             | TargetKind::Alarm
             | TargetKind::Queue
@@ -295,7 +305,7 @@ impl App {
             | TargetKind::Trial
             | TargetKind::Step
             | TargetKind::Segment
-            | TargetKind::Report
+            | TargetKind::Document
             | TargetKind::List => self.no_plan(),
         }
     }
@@ -779,34 +789,6 @@ impl App {
             | PromptPurpose::Phone(_)
             | PromptPurpose::Command(_) => self.no_plan(),
         }
-    }
-
-    /// All lists, and the commands for the selected thing, by word.
-    fn commands(&self, now: Instant) -> InputPrompt {
-        let words = self.translations();
-        let mut acts = Vec::new();
-        let mut items = Vec::new();
-        for view in View::ALL {
-            let mut keys = BINDINGS
-                .iter()
-                .filter(|one| one.act == ConsoleKeyAction::Show(view));
-            let key = keys.next().map_or("", |one| one.name);
-            let label = format!("{}  {key}", words.translate(view.title()));
-            let value = format!("{} {}", with_aliases(view.title()), view.aliases());
-            items.push(item(&value, label.trim_end()));
-            acts.push(ConsoleKeyAction::Show(view));
-        }
-        for binding in self.bindings(now).filter(|one| !one.word.is_empty()) {
-            let label = format!("{}  {}", words.translate(binding.word), binding.name);
-            items.push(item(&with_aliases(binding.word), &label));
-            acts.push(binding.act);
-        }
-        for (others, text) in ELSEWHERE {
-            items.push(item(others, words.translate(text)));
-            acts.push(ConsoleKeyAction::Tell(text));
-        }
-        let text = words.translate("view or command").to_owned();
-        InputPrompt::choice(text, PromptPurpose::Command(acts), items)
     }
 
     /// Agents as answers, those first who have been in their state for the longest time.

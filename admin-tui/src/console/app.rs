@@ -1,6 +1,8 @@
 //! The console's state and its changes. Messages go in, effects come out. No terminal, socket or
 //! clock is used here, so tests can drive all of it.
 
+mod position;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -9,6 +11,7 @@ use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers, MouseEvent
 use smart_default::SmartDefault;
 use strowger_api::Event;
 
+pub use self::position::Position;
 use super::act::UserAction;
 use super::act::bulk::{BulkRun, Marks};
 use super::ask::InputPrompt;
@@ -21,6 +24,8 @@ use super::kept::{GridCache, GridCacheKey, is_cursor_key};
 use super::keys::{BINDINGS, Binding, ConsoleKeyAction, find_binding};
 use super::model::{Model, Topic, TopicResponse, affected_topics};
 use super::mouse::HitArea;
+use super::resource::catalogue;
+use super::resource::invocation::Invocation;
 use super::target::{Target, TargetKind};
 use super::trial::DryRunProgress;
 use super::view::{Pane, View};
@@ -75,6 +80,8 @@ pub enum Msg {
     Missed(Topic, Failure),
     /// A deed was answered.
     Outcome(Box<UserAction>, Result<(), Failure>),
+    /// A generic action was answered.
+    Invoked(Box<UserAction>, Result<serde_json::Value, Failure>),
     /// A link to a recording was made, or refused.
     Linked(Result<String, Failure>),
     /// A form's request has finished.
@@ -269,6 +276,8 @@ impl App {
                     self.model.books.on_response(topic, now);
                     if topic == Topic::Trial {
                         self.model.trial.stop();
+                    } else if topic == Topic::Resource {
+                        self.on_query_rejected(&why);
                     }
                     self.refusals.insert(topic, why);
                 } else {
@@ -285,6 +294,7 @@ impl App {
                 })
             }
             Msg::Form(outcome) => self.form_outcome(*outcome, now),
+            Msg::Invoked(action, result) => self.on_operation_response(*action, result, now),
             Msg::Linked(made) => self.on_link_created(made),
             Msg::Attached(node) => {
                 self.mark_transfers_unknown();
@@ -316,6 +326,8 @@ impl App {
         self.track_transfers(&effects);
         if self.is_dirty {
             self.sync_past(now);
+            self.follow_cursor(now);
+            self.show_secrets();
         }
         let due = self.model.books.take_due(self.subscriptions(), now);
         effects.extend(due.into_iter().map(Effect::Ask));
@@ -358,6 +370,9 @@ impl App {
 
     /// True once the list of the present view has been received.
     pub fn is_loaded(&self, now: Instant) -> bool {
+        if self.view == View::Resources {
+            return self.listing().is_none_or(|listing| listing.is_loaded());
+        }
         if self.view == View::History {
             return self
                 .model
@@ -461,10 +476,18 @@ impl App {
 
     /// The commands that apply at present.
     pub fn bindings(&self, now: Instant) -> impl Iterator<Item = &'static Binding> {
-        let kind = self.selected(now).map(|target| target.kind);
+        self.bindings_for(self.selected(now).map(|target| target.kind))
+    }
+
+    /// The commands that the user may give on a row of this kind.
+    pub(super) fn bindings_for(
+        &self,
+        kind: Option<TargetKind>,
+    ) -> impl Iterator<Item = &'static Binding> {
         let may_change = !self.is_read_only;
         let all = BINDINGS.iter().filter(|one| self.fits_view(one.act));
         all.filter(move |one| one.applies_to(kind) && (may_change || !one.act.is_mutating()))
+            .filter(move |one| self.permits(one.act, kind))
     }
 
     fn key(&mut self, key: KeyEvent, now: Instant) -> Vec<Effect> {
@@ -503,11 +526,12 @@ impl App {
             Mode::Confirm(deed) => match code {
                 KeyCode::Char('y' | 'Y') => {
                     let deed = deed.clone();
-                    self.mode = Mode::Browse;
+                    self.return_to_form(&deed, true);
                     vec![Effect::Do(deed)]
                 }
                 KeyCode::Char('n' | 'N') | KeyCode::Esc => {
-                    self.mode = Mode::Browse;
+                    let deed = deed.clone();
+                    self.return_to_form(&deed, false);
                     Vec::new()
                 }
                 _ => Vec::new(),
@@ -585,12 +609,20 @@ impl App {
         Vec::new()
     }
 
+    /// Why a command is not possible, if it is not.
+    fn refusal(&self, act: ConsoleKeyAction, now: Instant) -> Option<&str> {
+        let words = self.translations();
+        if self.is_read_only && act.is_mutating() {
+            return Some(words.translate("read-only mode: press R to allow changes"));
+        }
+        let kind = self.intended_target(now).map(|target| target.kind);
+        (!self.permits(act, kind))
+            .then(|| words.translate("not available here, or not permitted for your role"))
+    }
+
     /// Carries out a command.
     pub(super) fn dispatch(&mut self, act: ConsoleKeyAction, now: Instant) -> Vec<Effect> {
-        if self.is_read_only && act.is_mutating() {
-            let text = self
-                .translations()
-                .translate("read-only mode: press R to allow changes");
+        if let Some(text) = self.refusal(act, now) {
             self.notice = Some(Notice {
                 text: text.to_owned(),
                 is_bad: true,
@@ -610,6 +642,8 @@ impl App {
             ConsoleKeyAction::Next => self.turn_to(1),
             ConsoleKeyAction::Previous => self.turn_to(-1),
             ConsoleKeyAction::Go(step) => self.move_selection(step, now),
+            ConsoleKeyAction::Describe => self.describe(now),
+            ConsoleKeyAction::Query => self.edit_query(),
             ConsoleKeyAction::Open => self.open(now),
             ConsoleKeyAction::Back => self.back(),
             ConsoleKeyAction::Find => {
@@ -645,7 +679,7 @@ impl App {
             | ConsoleKeyAction::Settings
             | ConsoleKeyAction::Import
             | ConsoleKeyAction::Do(_)
-            | ConsoleKeyAction::Tell(_) => {
+            | ConsoleKeyAction::Menu => {
                 return self.plan_for(act, now);
             }
         }
@@ -672,6 +706,7 @@ impl App {
     /// Shows a view from its beginning.
     pub(super) fn show_view(&mut self, view: View) {
         self.close_intervals();
+        self.close_listings();
         self.view = view;
         self.marks.rows.clear();
         self.opened.clear();
@@ -716,6 +751,13 @@ impl App {
             TargetKind::Past => return self.open_past_row(&target.id),
             TargetKind::List => {
                 let view = View::ALL.into_iter().find(|view| view.title() == target.id);
+                if let Some(list) = catalogue::list(&target.id)
+                    .filter(|_| view.is_none() || self.view == View::Resources)
+                {
+                    // Opening a list has no effects; its subscription fetches it.
+                    self.invoke(Invocation::new(list));
+                    return;
+                }
                 return self.show_view(view.unwrap_or(View::Now));
             }
             TargetKind::Cases => {
@@ -740,9 +782,14 @@ impl App {
     /// Asks for the data of the thing that is open now: events about it were not noted while it was not.
     fn ask_anew(&mut self) {
         for topic in Topic::OF_ONE {
-            self.model.books.force_refresh(topic);
-            self.refusals.remove(&topic);
+            self.refetch(topic);
         }
+    }
+
+    /// Requests a topic at once, and forgets its last refusal.
+    pub(super) fn refetch(&mut self, topic: Topic) {
+        self.model.books.force_refresh(topic);
+        self.refusals.remove(&topic);
     }
 
     fn back(&mut self) {
@@ -760,7 +807,11 @@ impl App {
             self.selections.remove(&Pane::Queues);
         }
         let filter = self.filters.remove(&self.view).unwrap_or_default();
-        if filter.is_empty() || self.view == View::Anyone {
+        if filter.is_empty()
+            && let Some(listing) = self.model.resources.stack.pop()
+        {
+            self.restore_position(listing.origin);
+        } else if filter.is_empty() || self.view == View::Anyone {
             self.show_view(View::Now);
         }
     }

@@ -4,7 +4,7 @@
 use crossterm::event::KeyCode;
 
 use super::grid::CursorMove;
-use super::keys::{ConsoleKeyAction, Verb};
+use super::keys::Verb;
 use super::target::Target;
 use crate::limits;
 
@@ -58,7 +58,7 @@ pub enum PromptPurpose {
     /// This view goes to the time or day.
     Time(super::view::View),
     /// The command is carried out.
-    Command(Vec<ConsoleKeyAction>),
+    Command(Vec<super::act::menu::MenuCommand>),
 }
 
 /// Something that is done for a customer.
@@ -107,6 +107,20 @@ pub struct PromptChoice {
     pub value: String,
     /// How it is shown.
     pub label: String,
+}
+
+impl PromptChoice {
+    /// A view's exact title ranks first, then matches at the start of a word. Commands, which are in lower case, never
+    /// overtake a view: `:record` must not start a recording.
+    fn rank(&self, wanted: &str) -> (bool, bool) {
+        let title = self.label.split("  ").next().unwrap_or_default();
+        let is_exact = self.value.starts_with(char::is_uppercase) && title.to_lowercase() == wanted;
+        let words = format!(" {} {}", self.label, self.value).to_lowercase();
+        (
+            !is_exact,
+            wanted.is_ascii() && !words.contains(&format!(" {wanted}")),
+        )
+    }
 }
 
 /// How far answers may differ from those of the list.
@@ -182,12 +196,16 @@ impl InputPrompt {
     pub fn matching(&self) -> Vec<(usize, &PromptChoice)> {
         let wanted = self.typed.trim().to_lowercase();
         let items = self.items.iter().enumerate();
-        items
+        let mut found: Vec<_> = items
             .filter(|(_, item)| {
                 let is_in = |text: &str| text.to_lowercase().contains(&wanted);
                 is_in(&item.label) || is_in(&item.value)
             })
-            .collect()
+            .collect();
+        if matches!(self.then, PromptPurpose::Command(_)) {
+            found.sort_by_cached_key(|(_, item)| item.rank(&wanted));
+        }
+        found
     }
 
     /// Index of the chosen answer among those that fit; `None` while the typed text itself is the answer.

@@ -15,6 +15,7 @@ use super::mirror::Mirrors;
 use super::model::{
     CaseCauses, CustomerRecords, FunnelData, PathResponse, Topic, TopicResponse, Transcript,
 };
+use super::resource::permissions::Permissions;
 use super::trial::DryRunPage;
 use crate::client::Client;
 use crate::error::Failure;
@@ -121,7 +122,7 @@ fn fetch(client: &Client, ask: &FetchRequest) -> Result<TopicResponse, Failure> 
         Topic::Reviews => TopicResponse::Reviews(reviews(client)?),
         Topic::Review => TopicResponse::Review(client.get(path)?),
         Topic::Transcript => TopicResponse::Transcript(Box::new(transcript(client, path)?)),
-        Topic::Actors => TopicResponse::Actors(client.get(path)?),
+        Topic::Resource => TopicResponse::Resource(PathResponse::new(path, client.get(path)?)),
         Topic::Adherence => TopicResponse::Adherence(client.get(path)?),
         Topic::Hours => TopicResponse::Hours(client.get(path)?),
         Topic::Customers => TopicResponse::Customers(client.get(path)?),
@@ -162,7 +163,7 @@ fn fetch(client: &Client, ask: &FetchRequest) -> Result<TopicResponse, Failure> 
             TopicResponse::Steps(Box::new(FunnelData { steps, segments }))
         }
         Topic::Members => TopicResponse::Members(PathResponse::new(path, client.get(path)?)),
-        Topic::Reports => TopicResponse::Reports(client.get(path)?),
+        Topic::Permissions => TopicResponse::Permissions(Permissions::fetch(client)?),
         Topic::Unwritten => TopicResponse::Unwritten(client.get(path)?),
         Topic::Targets => {
             TopicResponse::Targets((client.get(path)?, client.call(ops::canary_list())?))
@@ -208,6 +209,11 @@ pub fn spawn_action(client: &Client, deed: Box<UserAction>, to: &Sender<Msg>) {
                 client.send(ops::command().json(), &command)
             }
             WriteRequest::Request(method, path, body) => client.request(method, path, Some(body)),
+            WriteRequest::Operation(request) => {
+                let response = request.send(&client);
+                let _ = to.blocking_send(Msg::Invoked(deed, response));
+                return;
+            }
         };
         let _ = to.blocking_send(Msg::Outcome(deed, outcome.map(drop)));
     });

@@ -29,6 +29,8 @@ pub enum Purpose {
     Site(Box<SiteForm>),
     /// Previews an import.
     Import(ImportKind),
+    /// Runs a generic action or query.
+    Operation(Box<super::resource::invocation::Invocation>),
 }
 
 /// An open form.
@@ -131,7 +133,8 @@ impl Form {
         );
     }
 
-    fn show_error(&mut self, focus: usize, error: String) {
+    /// Shows an error at a field.
+    pub fn show_error(&mut self, focus: usize, error: String) {
         self.fields.iter_mut().for_each(|field| field.cursor = None);
         (self.focus, self.error, self.is_saving) = (focus, Some(error), false);
     }

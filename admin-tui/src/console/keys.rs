@@ -97,6 +97,8 @@ pub enum Verb {
     Open,
     /// Closes hours for a while.
     Close,
+    /// Toggles night mode.
+    NightMode,
     /// Lets hours follow the site again.
     Follow,
     /// Puts a customer on the list of a campaign.
@@ -178,8 +180,12 @@ pub enum ConsoleKeyAction {
     Quit,
     /// Does something to the selected thing.
     Do(Verb),
-    /// Says which command does something for which there is no key.
-    Tell(&'static str),
+    /// Opens the action menu.
+    Menu,
+    /// Shows all fields of the selected row.
+    Describe,
+    /// Edits the list's server-side query.
+    Query,
 }
 
 impl ConsoleKeyAction {
@@ -234,6 +240,7 @@ pub static BINDINGS: &[Binding] = bindings![
     "Esc" [Esc, Left] "back" "close details, filter or view" [] ConsoleKeyAction::Back;
     "Tab" [Tab] "panel" "next panel or view" [] ConsoleKeyAction::Next;
     "/" [Char('/')] "find" "search, or filter the current list" [] ConsoleKeyAction::Find;
+    "." [Char('.')] "actions" "all actions for the row and its list" [] ConsoleKeyAction::Menu;
     "N" [Char('N')] "new" "add an agent, queue, holiday or IVR menu" [] ConsoleKeyAction::New;
     "O" [Char('O')] "settings" "settings: greetings, hours, IVR and more" [] ConsoleKeyAction::Settings;
     "s" [Char('s')] "sort" "sort by the next column" [] ConsoleKeyAction::Sort;
@@ -299,10 +306,13 @@ pub static BINDINGS: &[Binding] = bindings![
     "r" [Char('r')] "DND off" "phone: disable DND" [Phone] Do(Verb::Ring);
     "d" [Char('d')] "disable" "node: drain; trunk: disable outbound calls" [Node, Trunk] Do(Verb::TakeOut);
     "r" [Char('r')] "enable" "node or trunk: return to service" [Node, Trunk] Do(Verb::PutBack);
+    "n" [Char('n')] "night mode" "business hours: toggle night mode" [Hours] Do(Verb::NightMode);
     "o" [Char('o')] "force open" "business hours: open temporarily" [Hours] Do(Verb::Open);
     "c" [Char('c')] "force closed" "business hours: close temporarily" [Hours] Do(Verb::Close);
     "r" [Char('r')] "clear override" "business hours: clear the override" [Hours] Do(Verb::Follow);
     "E" [Char('E')] "edit" "edit the settings of the selected row" [Agent, TargetKind::Queue, Hours, Phone, TargetKind::Mailbox, Campaign, Trunk] Do(Verb::Edit);
+    "E" [Char('E')] "edit" "edit the selected row" [Customer, TargetKind::Resource] Do(Verb::Edit);
+    "x" [Char('x'), KeyCode::Delete] "delete" "remove the selected row" [TargetKind::Resource] Do(Verb::Delete);
     "U" [Char('U')] "import" "import a file: leads in a campaign, customers elsewhere" [] ConsoleKeyAction::Import;
     "F" [Char('F')] "SIP ladder" "call: SIP ladder (administrators)" [Call, Talk] ConsoleKeyAction::Past(PastKey::Ladder);
     "u" [Char('u')] "undo" "undo the last action" [] ConsoleKeyAction::Undo;
@@ -317,6 +327,8 @@ pub static BINDINGS: &[Binding] = bindings![
     "<" [Char('<')] "-5 s" "replay: five seconds earlier" [] ConsoleKeyAction::Past(PastKey::Seconds(-5));
     ">" [Char('>')] "+5 s" "replay: five seconds later" [] ConsoleKeyAction::Past(PastKey::Seconds(5));
     "=" [Char('=')] "jump" "jump to a day or time" [] ConsoleKeyAction::Past(PastKey::GoTo);
+    "Y" [Char('Y')] "describe" "show all fields of the selected row" [] ConsoleKeyAction::Describe;
+    "&" [Char('&')] "query" "filter the list on the server" [] ConsoleKeyAction::Query;
     "1" [Char('1')] "" "overview" [] ConsoleKeyAction::Show(View::Now);
     "2" [Char('2')] "" "queues" [] ConsoleKeyAction::Show(View::Queues);
     "3" [Char('3')] "" "agents" [] ConsoleKeyAction::Show(View::Agents);

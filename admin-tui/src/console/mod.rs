@@ -6,6 +6,7 @@
 //! | [`app`] | state; messages in, effects out |
 //! | [`act`], [`ask`] | acts on the selected thing, and the questions that they need |
 //! | [`form`], [`page`] | forms, configuration history and imports, with their requests |
+//! | [`resource`] | generic lists and actions, derived from the API's declarations |
 //! | [`passing`] | transfers that have begun, and how they end |
 //! | [`view`], [`target`] | screens and their lists; things that rows stand for |
 //! | [`keys`], [`mouse`] | the table of all commands; clicks |
@@ -41,6 +42,7 @@ mod page;
 mod passing;
 pub(crate) mod past;
 mod paths;
+mod resource;
 mod target;
 pub(crate) mod terminal;
 #[cfg(test)]

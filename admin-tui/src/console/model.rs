@@ -7,12 +7,14 @@ use jiff::tz::TimeZone;
 use strowger_api::{
     self as api, AbandonedCaller, Agent, Board, Call, CallStats, Callback, Campaign, Case,
     CaseKind, CasePage, Cdr, Cluster, Customer, CustomerCard, Hours, Mailbox, Node, PastVersion,
-    PendingWriteBack, Recording, Registration, Report, Task, TaskPage, Trunk, VoicemailMessage,
+    PendingWriteBack, Recording, Registration, Task, TaskPage, Trunk, VoicemailMessage,
 };
 use strowger_api::{Canary, KpiTarget};
 
 use super::due::{FetchScheduler, Freshness};
 use super::past::{PastModel, PastResponse};
+use super::resource::listing::Resources;
+use super::resource::permissions::Permissions;
 use super::trial::{DryRunPage, DryRunProgress};
 use crate::text;
 
@@ -51,8 +53,8 @@ pub enum Topic {
     Review,
     /// One conversation with its latest messages.
     Transcript,
-    /// Actors.
-    Actors,
+    /// A page of the open generic list.
+    Resource,
     /// Schedule adherence.
     Adherence,
     /// Opening hours.
@@ -95,8 +97,8 @@ pub enum Topic {
     Steps,
     /// The customers of a segment.
     Members,
-    /// Reports.
-    Reports,
+    /// The operations that the user may use.
+    Permissions,
     /// Calls that are still to be written to a company's own system.
     Unwritten,
     /// Targets and canaries.
@@ -141,7 +143,6 @@ impl Topic {
             | Self::Trunks
             | Self::Conversations
             | Self::Transcript
-            | Self::Actors
             | Self::Adherence
             | Self::Hours
             | Self::Customers
@@ -166,7 +167,8 @@ impl Topic {
             | Self::Members
             | Self::History | Self::Recordings => Freshness::News,
             Self::Past | Self::PastDetail => Freshness::Seldom,
-            Self::Talks | Self::CaseKinds | Self::Causes | Self::Reports | Self::Targets | Self::Unwritten => {
+            Self::Resource => Freshness::Rare,
+            Self::Talks | Self::CaseKinds | Self::Causes | Self::Permissions | Self::Targets | Self::Unwritten => {
                 Freshness::Seldom
             }
         }
@@ -177,6 +179,7 @@ impl Topic {
         matches!(
             self,
             Self::Talks
+                | Self::Resource
                 | Self::Cases
                 | Self::Past
                 | Self::PastDetail
@@ -286,8 +289,8 @@ pub enum TopicResponse {
     Review(Box<api::ReviewDetail>),
     /// To [`Topic::Transcript`].
     Transcript(Box<Transcript>),
-    /// To [`Topic::Actors`].
-    Actors(Vec<api::Actor>),
+    /// To [`Topic::Resource`].
+    Resource(PathResponse<serde_json::Value>),
     /// To [`Topic::Adherence`].
     Adherence(Vec<api::Adherence>),
     /// To [`Topic::Hours`].
@@ -330,8 +333,8 @@ pub enum TopicResponse {
     Steps(Box<FunnelData>),
     /// To [`Topic::Members`].
     Members(PathResponse<Vec<Customer>>),
-    /// To [`Topic::Reports`].
-    Reports(Vec<Report>),
+    /// To [`Topic::Permissions`].
+    Permissions(Permissions),
     /// To [`Topic::Unwritten`].
     Unwritten(Vec<PendingWriteBack>),
     /// To [`Topic::Targets`].
@@ -365,7 +368,7 @@ impl TopicResponse {
             Self::Reviews(_) => Topic::Reviews,
             Self::Review(_) => Topic::Review,
             Self::Transcript(_) => Topic::Transcript,
-            Self::Actors(_) => Topic::Actors,
+            Self::Resource(_) => Topic::Resource,
             Self::Adherence(_) => Topic::Adherence,
             Self::Hours(_) => Topic::Hours,
             Self::Customers(_) => Topic::Customers,
@@ -387,7 +390,7 @@ impl TopicResponse {
             Self::Trial(_) => Topic::Trial,
             Self::Steps(_) => Topic::Steps,
             Self::Members(_) => Topic::Members,
-            Self::Reports(_) => Topic::Reports,
+            Self::Permissions(_) => Topic::Permissions,
             Self::Unwritten(_) => Topic::Unwritten,
             Self::Targets(_) => Topic::Targets,
             Self::Recordings(_) => Topic::Recordings,
@@ -475,8 +478,8 @@ pub struct Model {
     pub message_problems: Vec<api::MessageProblem>,
     /// The conversation that was opened last.
     pub transcript: Box<Transcript>,
-    /// Actors.
-    pub actors: Vec<api::Actor>,
+    /// The generic views.
+    pub resources: Resources,
     /// Schedule adherence today.
     pub adherence: Vec<api::Adherence>,
     /// Opening hours.
@@ -519,8 +522,8 @@ pub struct Model {
     pub steps: Box<FunnelData>,
     /// Customers of the segment that is open.
     pub members: PathResponse<Vec<Customer>>,
-    /// Reports.
-    pub reports: Vec<Report>,
+    /// The operations that the user may use.
+    pub permissions: Permissions,
     /// Calls that are still to be written to a company's own system.
     pub unwritten: Vec<PendingWriteBack>,
     /// Targets and canaries.
@@ -573,7 +576,7 @@ impl Model {
             TopicResponse::Reviews(new) => put(&mut self.reviews, new),
             TopicResponse::Review(new) => put(&mut self.review, Some(new)),
             TopicResponse::Transcript(new) => put(&mut self.transcript, new),
-            TopicResponse::Actors(actors) => put(&mut self.actors, actors),
+            TopicResponse::Resource(page) => self.resources.store(&page.path, &page.value),
             TopicResponse::Adherence(agents) => put(&mut self.adherence, agents),
             TopicResponse::Hours(hours) => put(&mut self.hours, hours),
             TopicResponse::Customers(customers) => put(&mut self.customers, customers),
@@ -595,7 +598,7 @@ impl Model {
             TopicResponse::Trial(part) => self.trial.add(part),
             TopicResponse::Steps(steps) => put(&mut self.steps, steps),
             TopicResponse::Members(told) => put(&mut self.members, told),
-            TopicResponse::Reports(reports) => put(&mut self.reports, reports),
+            TopicResponse::Permissions(new) => put(&mut self.permissions, new),
             TopicResponse::Unwritten(calls) => put(&mut self.unwritten, calls),
             TopicResponse::Targets(targets) => put(&mut self.targets, targets),
             TopicResponse::Past(topic, response) => self.past.update(topic, *response),

@@ -1,6 +1,8 @@
 //! The commands that make sense for the selected thing now, and their order by need. The key line offers these; the
 //! other keys stay in the help and behind `:`.
 
+use strowger_api::ops::{self, Operation};
+
 use super::keys::Verb;
 use super::model::Model;
 use super::target::{Target, TargetKind};
@@ -63,7 +65,7 @@ pub fn key_priority(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
         | TargetKind::MessageProblem
         | TargetKind::Channel
         | TargetKind::Review
-        | TargetKind::Actor
+        | TargetKind::Resource
         | TargetKind::Hours
         | TargetKind::Customer
         | TargetKind::Talk
@@ -76,9 +78,83 @@ pub fn key_priority(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
         | TargetKind::Trial
         | TargetKind::Step
         | TargetKind::Segment
-        | TargetKind::Report
+        | TargetKind::Document
         | TargetKind::List => Some(0),
     }
+}
+
+/// The operation that a verb needs permission for; `None` if a generic list has none.
+pub fn operation(model: &Model, verb: Verb, kind: TargetKind) -> Option<&'static Operation> {
+    let command = |tag: &str| ops::COMMANDS.iter().find(|one| one.command == Some(tag));
+    let generic = |method: &str| {
+        Some(
+            model
+                .resources
+                .stack
+                .last()?
+                .entry
+                .item_action(method)?
+                .operation,
+        )
+    };
+    Some(match (verb, kind) {
+        (Verb::Edit, TargetKind::Resource) => generic("PATCH")?,
+        (_, TargetKind::Resource) => generic("DELETE")?,
+        (Verb::Retry | Verb::Dismiss, _) | (_, TargetKind::Conversation) => {
+            ops::interaction_command::OPERATION
+        }
+        (Verb::Edit, TargetKind::Customer) => ops::customer_edit::OPERATION,
+        (Verb::Edit | Verb::Move, _) => ops::site_edit::OPERATION,
+        (Verb::Pause, _) => command("agent_pause")?,
+        (Verb::Ready, _) => command("agent_ready")?,
+        (Verb::SignIn, _) => command("agent_sign_in")?,
+        (Verb::SignOut, _) => command("agent_sign_out")?,
+        (Verb::Message, _) => command("message")?,
+        (Verb::HelpSeen, _) => command("help_seen")?,
+        (Verb::Acknowledge, _) => ops::alarm_acknowledge::OPERATION,
+        (Verb::First, _) => command("call_prioritize")?,
+        (Verb::Prefer, _) => command("call_prefer")?,
+        (Verb::Lend, _) => ops::queue_add_agent::OPERATION,
+        (Verb::Invite, _) => ops::user_add::OPERATION,
+        (Verb::HangUp, _) => command("call_hangup")?,
+        (Verb::Listen | Verb::Whisper | Verb::Barge | Verb::TakeOver, _) => command("call_listen")?,
+        (Verb::PassOn | Verb::AskFirst, _) => command("call_transfer")?,
+        (Verb::Connect, _) => command("call_complete")?,
+        (Verb::TakeBack, _) => command("call_reconnect")?,
+        (Verb::JoinAll, _) => command("call_join")?,
+        (Verb::Park, _) => command("call_park")?,
+        (Verb::Record, _) => command("call_record")?,
+        (Verb::Hear, TargetKind::Message) => ops::mailbox_play::OPERATION,
+        (Verb::Hear, _) => ops::recording_play::OPERATION,
+        (Verb::Link, TargetKind::Review) => ops::review_show::OPERATION,
+        (Verb::Link, _) => ops::recording_link::OPERATION,
+        (Verb::Review, _) => ops::review_add::OPERATION,
+        (Verb::Mark, _) => ops::recording_mark::OPERATION,
+        (Verb::Dial, _) => command("call_dial")?,
+        (Verb::CallBack, _) => command("callback_take")?,
+        (Verb::Cancel, _) => ops::callback_cancel::OPERATION,
+        (Verb::Give, _) => ops::mailbox_forward::OPERATION,
+        (Verb::Delete, _) => ops::mailbox_delete::OPERATION,
+        (Verb::Forward, _) => command("extension_forward")?,
+        (Verb::Silence | Verb::Ring, _) => command("extension_dnd")?,
+        (Verb::TakeOut, TargetKind::Node) => command("node_drain")?,
+        (Verb::PutBack, TargetKind::Node) => command("node_undrain")?,
+        (Verb::TakeOut | Verb::PutBack, _) => command("trunk_use")?,
+        (Verb::Open | Verb::Close | Verb::Follow | Verb::NightMode, _) => {
+            command("hours_override")?
+        }
+        (Verb::List, _) => ops::task_add::OPERATION,
+        (Verb::Date, TargetKind::Task) => ops::task_edit::OPERATION,
+        (
+            Verb::Assign | Verb::Note | Verb::Advance | Verb::Date | Verb::Settle | Verb::Reopen,
+            _,
+        ) => ops::case_edit::OPERATION,
+        (Verb::Halt | Verb::Resume, TargetKind::LeadList) => ops::list_set::OPERATION,
+        (Verb::Halt, _) => ops::campaign_pause::OPERATION,
+        (Verb::Resume, _) => ops::campaign_resume::OPERATION,
+        (Verb::DryRun, _) => ops::campaign_try::OPERATION,
+        (Verb::Drop, _) => ops::task_drop::OPERATION,
+    })
 }
 
 /// The customer waits for a call; and a case that is overdue needs somebody with time, or another date.

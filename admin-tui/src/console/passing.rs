@@ -13,7 +13,7 @@ use crate::transfer::{Transfer, TransferResult};
 fn transfer_of(deed: &UserAction) -> Option<Transfer> {
     match &deed.order {
         WriteRequest::Command(action) => Transfer::from_action(action),
-        WriteRequest::Request(..) => None,
+        WriteRequest::Request(..) | WriteRequest::Operation(_) => None,
     }
 }
 

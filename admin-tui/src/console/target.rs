@@ -31,8 +31,8 @@ pub enum TargetKind {
     Node,
     /// A trunk.
     Trunk,
-    /// An actor.
-    Actor,
+    /// A row of the open generic list.
+    Resource,
     /// Opening hours.
     Hours,
     /// A customer.
@@ -66,8 +66,8 @@ pub enum TargetKind {
     Step,
     /// A segment of customers.
     Segment,
-    /// A report that the exchange writes by itself.
-    Report,
+    /// The inspected JSON value, by its title.
+    Document,
     /// A list of the console, by the English title of its view.
     List,
 }

@@ -6,6 +6,7 @@ mod conversations;
 mod monitoring;
 mod passing;
 mod past;
+mod resources;
 mod service;
 
 use std::time::{Duration, Instant};
@@ -212,9 +213,6 @@ fn answers() -> Vec<TopicResponse> {
             in_use: 60,
             ..Trunk::default()
         }]),
-        TopicResponse::Actors(made(
-            json!([{ "kind": "trunk", "id": "telco", "node": "node_2", "state": "running", "restarts": 17 }]),
-        )),
         TopicResponse::Hours(made(
             json!([{ "name": "office", "state": "open", "numbers": ["4008"],
             "timezone": "Asia/Shanghai" }]),
@@ -385,7 +383,6 @@ fn every_list_shows_what_matters() {
         ("gave_up", "9", &["北京食品", "2:25", "10:00"]),
         ("mailboxes", "0", &["客户服务", "1002"]),
         ("callbacks", ":callb\n", &["01062345765", "waiting"]),
-        ("actors", ":actors\n", &["trunk", "telco", "node_2", "17"]),
         ("hours", ":hours\n", &["office", "open now", "4008"]),
         ("anyone", "/王", &["王小明 agent001", "customer", "VIP"]),
     ] {

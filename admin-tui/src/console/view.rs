@@ -40,8 +40,6 @@ named_enum! {
         Callbacks = "Callbacks",
         /// Opening hours.
         Hours = "Business hours",
-        /// Reports that the exchange writes by itself.
-        Reports = "Reports",
         /// Calls that are still to be written to a company's own system.
         Unwritten = "CRM write-backs",
         /// Targets and IVR canaries.
@@ -56,8 +54,8 @@ named_enum! {
         Channels = "Channels",
         /// Quality reviews.
         Reviews = "Reviews",
-        /// Actors.
-        Actors = "Actors",
+        /// The open generic list, or the index of all of them.
+        Resources = "Resources",
         /// Real-time schedule adherence.
         Adherence = "Adherence",
         /// A day's statistics by queue.
@@ -98,7 +96,7 @@ impl View {
             (Self::Mailboxes, "mailboxes"),
             (Self::Steps, "segments"),
             (Self::Targets, "kpi goals canary canaries"),
-            (Self::Reports, "statements bills invoices"),
+            (Self::Hours, "night mode"),
         ];
         let found = synonyms.into_iter().find(|(view, _)| *view == self);
         found.map_or("", |(_, words)| words)
@@ -128,13 +126,12 @@ impl View {
             Self::Steps => Topic::Steps,
             Self::Callbacks => Topic::Callbacks,
             Self::Hours => Topic::Hours,
-            Self::Reports => Topic::Reports,
             Self::Unwritten => Topic::Unwritten,
             Self::Targets => Topic::Targets,
             Self::Recordings => Topic::Recordings,
             Self::Reviews => Topic::Reviews,
             Self::History => Topic::History,
-            Self::Actors => Topic::Actors,
+            Self::Resources => Topic::Resource,
             Self::Adherence => Topic::Adherence,
             Self::Replay
             | Self::QueueStatistics

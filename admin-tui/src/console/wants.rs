@@ -32,11 +32,18 @@ impl App {
             _ => (topic, topic.freshness()),
         });
         let own = self.view.topic();
-        let shown = std::iter::once((own, own.freshness())).chain(further);
+        let freshness = self
+            .listing()
+            .map_or(own.freshness(), |listing| listing.freshness());
+        let shown = std::iter::once((own, freshness)).chain(further);
         let beside = BESIDE.map(|topic| (topic, Freshness::Rare));
         let mut wishes: Vec<TopicSubscription> = Vec::new();
         let board = std::iter::once((Topic::Board, Freshness::Live));
-        for (topic, freshness) in board.chain(shown).chain(beside) {
+        for (topic, freshness) in board
+            .chain(shown)
+            .chain(beside)
+            .chain([(Topic::Permissions, Freshness::Seldom)])
+        {
             let is_new = wishes.iter().all(|wish| wish.ask.topic != topic);
             if let Some(path) = self.path(topic).filter(|_| is_new) {
                 let ask = FetchRequest { topic, path };
@@ -84,7 +91,6 @@ impl App {
             (Some(TargetKind::Trial), _) => &[Topic::Trial],
             (Some(TargetKind::Step), _) => &[Topic::Steps],
             (Some(TargetKind::Segment), _) => &[Topic::Steps, Topic::Members],
-            (Some(TargetKind::Report), _) => &[Topic::Reports],
             (Some(TargetKind::Ladder), _)
             | (None, View::QueueStatistics | View::AgentStatistics) => &[Topic::PastDetail],
             (Some(_), _) => &[],
@@ -130,7 +136,7 @@ impl App {
                 .param("limit", limits::CONVERSATIONS_SHOWN)
                 .to_string(),
             Topic::Transcript => ops::interaction_show(id.split('.').next()?).to_string(),
-            Topic::Actors => ops::actor_list().to_string(),
+            Topic::Resource => self.listing()?.path(),
             Topic::Adherence => ops::shift_adherence().to_string(),
             Topic::Hours => ops::hours_list().to_string(),
             Topic::Customers => return self.customers_path(),
@@ -159,7 +165,7 @@ impl App {
             Topic::Trial => return self.model.trial.next_path().map(str::to_owned),
             Topic::Steps => ops::customer_steps().to_string(),
             Topic::Members => paths::members(id),
-            Topic::Reports => ops::report_list().to_string(),
+            Topic::Permissions => ops::session_permissions().to_string(),
             Topic::Unwritten => ops::write_back_list().to_string(),
             Topic::Targets => ops::target_list().to_string(),
             Topic::Past => self.model.past.list_path(self.view)?,

@@ -12,7 +12,8 @@ const KNOWN: [(&str, &str); 1] = [(
     "zh",
     concat!(
         include_str!("words/zh.toml"),
-        include_str!("words/zh-site.toml")
+        include_str!("words/zh-site.toml"),
+        include_str!("words/zh-api.toml")
     ),
 )];
 

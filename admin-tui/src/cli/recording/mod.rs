@@ -239,7 +239,7 @@ fn link(session: &Session, id: &str) -> Result<Exit, Failure> {
 
 /// A node as people at other machines reach it. On a machine of the exchange this program talks to 127.0.0.1,
 /// which is of no use to them. A link works at every node.
-pub(super) fn external_endpoint(client: &Client) -> Endpoint {
+pub fn external_endpoint(client: &Client) -> Endpoint {
     let own = client.endpoint(client.attached());
     if !own.is_loopback() {
         return own;

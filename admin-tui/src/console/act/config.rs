@@ -43,6 +43,20 @@ pub enum Choice {
     Invite(String),
 }
 
+/// The site section that configures a kind of row.
+pub(super) fn section_of(kind: TargetKind) -> Option<&'static str> {
+    Some(match kind {
+        TargetKind::Agent => "agent",
+        TargetKind::Queue => "queue",
+        TargetKind::Campaign => "campaign",
+        TargetKind::Trunk => "trunk",
+        TargetKind::Hours => "hours",
+        TargetKind::Mailbox => "mailbox",
+        TargetKind::Phone => "extension",
+        _ => return None,
+    })
+}
+
 impl App {
     /// Opens the form for a new object of the current view, or asks for the section.
     pub(super) fn plan_new(&self) -> Plan {
@@ -116,6 +130,13 @@ impl App {
             .into_iter()
             .chain(forms)
             .filter(|(name, _)| !sections.is_empty() && (!self.is_read_only || *name == HISTORY))
+            .filter(|(name, _)| {
+                *name != CUSTOMERS
+                    || self
+                        .model
+                        .permissions
+                        .allows(ops::customer_import::OPERATION)
+            })
             .map(|(name, label)| item(&format!("site:{name}"), &label))
             .collect()
     }
@@ -155,16 +176,13 @@ impl App {
                     vec![item("yes", words.translate("yes"))],
                 )
             }
-            (_, TargetKind::Agent) => self.plan_form("agent", Some(id)),
-            (_, TargetKind::Queue) => self.plan_form("queue", Some(id)),
-            (_, TargetKind::Campaign) => self.plan_form("campaign", Some(id)),
-            (_, TargetKind::Trunk) => self.plan_form("trunk", Some(id)),
-            (_, TargetKind::Hours) => self.plan_form("hours", Some(id)),
-            (_, TargetKind::Mailbox) => self.plan_form("mailbox", Some(id)),
             (_, TargetKind::Phone) => {
                 self.plan_form("extension", Some(target_name(&self.model, target)))
             }
-            _ => self.no_plan(),
+            (_, kind) => section_of(kind).map_or_else(
+                || self.no_plan(),
+                |section| self.plan_form(section, Some(id)),
+            ),
         }
     }
 
@@ -283,6 +301,7 @@ impl App {
                 self.mode = Mode::Form(form.clone());
                 vec![Effect::Form(Job::Save(site, form))]
             }
+            Purpose::Operation(invocation) => self.submit_operation(&invocation, form),
             Purpose::Import(kind) => self.start_import(kind, *form, true),
         }
     }

@@ -12,7 +12,6 @@ use crate::console::page::Page;
 use crate::console::page::history::Stage;
 use crate::console::page::import::{self, ImportPage};
 use crate::console::target::{Target, TargetKind};
-use crate::console::view::View;
 use crate::error::{self, Failure};
 
 impl App {
@@ -22,10 +21,16 @@ impl App {
             .iter()
             .chain(self.opened.iter().map(|page| &page.target));
         let campaign = targets.find(|target| target.kind == TargetKind::Campaign);
-        if campaign.is_some() || self.view == View::Campaigns {
+        if campaign.is_some() || self.shows_leads() {
             return Plan::Form(Job::Campaigns(campaign.map(|target| target.id.clone())));
         }
         self.plan_customer_import()
+    }
+
+    pub(super) fn shows_leads(&self) -> bool {
+        self.current_list().is_some_and(|list| {
+            ["Campaigns", "Lead lists", "Leads", "Tasks"].contains(&list.title.as_str())
+        })
     }
 
     pub(super) fn plan_customer_import(&self) -> Plan {

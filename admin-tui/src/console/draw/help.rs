@@ -44,7 +44,6 @@ fn describe(view: View) -> (Option<TargetKind>, &'static str) {
         View::Steps => (None, english("Customer data coverage and segments.")),
         View::Callbacks => (Some(TargetKind::Callback), english("Callbacks that callers requested in a queue.")),
         View::Hours => (Some(TargetKind::Hours), english("Business hours and temporary overrides.")),
-        View::Reports => (None, english("Scheduled reports. For charts, open /reports on any node in a browser.")),
         View::Unwritten => (Some(TargetKind::Talk), english("Calls not yet written back to the external CRM.")),
         View::Targets => (None, english("Daily results and IVR canaries. Open a row for the calls that missed.")),
         View::Recordings => (Some(TargetKind::Talk), english("The latest recordings. Press D to search older calls.")),
@@ -52,7 +51,7 @@ fn describe(view: View) -> (Option<TargetKind>, &'static str) {
         View::Conversations => (Some(TargetKind::Conversation), english("Messages that need attention, then open conversations, longest wait first.")),
         View::Channels => (None, english("Service level of each queue's digital channels.")),
         View::Reviews => (Some(TargetKind::Review), english("Disputes, then the latest quality reviews. ! marks a failed one.")),
-        View::Actors => (None, english("Running actors, with their nodes and restarts.")),
+        View::Resources => (Some(TargetKind::Resource), english("Any list of the API. Press . for its actions, and & to query the server.")),
         View::Adherence => (Some(TargetKind::Agent), english("Agents against their shifts, now and today.")),
         View::QueueStatistics | View::AgentStatistics => (None, english("A day's calls, with charts of the selected row. Open a row for its hours, and an hour for its replay.")),
         View::Staffing => (None, english("The forecast against the shifts, for each pool of queues that share agents. Open a row for its half hours.")),
@@ -70,10 +69,10 @@ fn entries(app: &App, width: usize, now: Instant) -> Vec<Entry> {
         // Other views show these keys in their tabs.
         ConsoleKeyAction::Show(_) => (app.view == View::Now).then_some(1),
         act if !app.fits_view(act) => None,
-        _ if binding.on.is_empty() => Some(2),
+        _ if binding.on.is_empty() => app.permits(binding.act, None).then_some(2),
         _ => kinds
             .iter()
-            .any(|kind| binding.applies_to(*kind))
+            .any(|kind| binding.applies_to(*kind) && app.permits(binding.act, *kind))
             .then_some(0),
     };
     let mut entries: Vec<Entry> = text::wrap(app.translations().translate(about), width)
@@ -116,7 +115,7 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> usi
     canvas.put(
         area,
         (1, 0),
-        &format!("{} › {heading}", words.translate(app.view.title())),
+        &format!("{} › {heading}", app.view_title()),
         theme.heading(),
     );
     for (index, entries) in (0..columns).zip(entries.chunks(rows)) {

@@ -101,7 +101,11 @@ pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Pane,
     if (below > 0 || has_more) && usize::from(area.height) > height + usize::from(top) {
         let plus = if grid.has_more { "+" } else { "" };
         let below = format!("{below}{plus}");
-        let more = if below == "0+" {
+        let more = if below == "0+" && app.listing().is_some() {
+            app.translations()
+                .translate("more rows available: press & to narrow the query")
+                .to_owned()
+        } else if below == "0+" {
             app.translations()
                 .translate("more rows available: press / to filter")
                 .to_owned()

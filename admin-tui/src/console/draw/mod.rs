@@ -329,7 +329,7 @@ fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let part = Pane::List(app.view);
     if !app.filter().is_empty() || is_typing {
         let grid = app.grid(part, now);
-        let title = format!(" {} /", words.translate(app.view.title()));
+        let title = format!(" {} /", app.view_title());
         let x = canvas.put(area, (0, 0), &title, theme.heading());
         let cursor = if is_typing { "▏" } else { "" };
         let typed = format!("{}{cursor}", text::sanitise(app.filter()));
@@ -342,6 +342,9 @@ fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
             canvas.put(area, (x, 0), &found, Style::default());
         }
         return;
+    }
+    if app.listing().is_some() {
+        return path(canvas, area, app);
     }
     let tabs: Vec<(View, String)> = View::ALL
         .into_iter()
@@ -383,13 +386,11 @@ fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
 /// The way to the thing that is open.
 fn path(canvas: &mut Canvas<'_>, area: Rect, app: &App) {
     let theme = canvas.theme;
-    let first = app.translations().translate(app.view.title());
-    let mut x = canvas.put_clickable(
-        area,
-        (1, 0),
-        (first, theme.strong()),
-        ClickAction::Show(app.view),
-    );
+    let first = app.view_title();
+    let back = app.listing().map_or(ClickAction::Show(app.view), |_| {
+        ClickAction::Key(KeyCode::Esc)
+    });
+    let mut x = canvas.put_clickable(area, (1, 0), (first.as_str(), theme.strong()), back);
     for page in &app.opened {
         let name = super::views::breadcrumb(&app.model, app.translations(), &page.target);
         x = canvas.put(area, (x, 0), &format!(" › {name}"), theme.heading());
@@ -476,6 +477,7 @@ fn key_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
                 (
                     enter,
                     match form.purpose {
+                        super::form::Purpose::Operation(_) => words.translate("apply"),
                         super::form::Purpose::Import(_) => words.translate("preview import"),
                         _ => words.translate("save"),
                     },
@@ -534,6 +536,12 @@ fn commands(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
             (app.view == View::Agents).then_some((1, 9))
         }
         (ConsoleKeyAction::ToggleMark, _) => app.shows_list().then_some((2, 1)),
+        (ConsoleKeyAction::Menu | ConsoleKeyAction::New, _) if app.listing().is_some() => {
+            Some((0, 1))
+        }
+        (ConsoleKeyAction::Find | ConsoleKeyAction::Query, _) if app.listing().is_some() => {
+            Some((1, 1))
+        }
         (ConsoleKeyAction::Find, _) if matches!(app.view, View::History | View::FullText) => {
             Some((0, 1))
         }

@@ -158,10 +158,6 @@ pub(super) fn answers() -> Vec<TopicResponse> {
             }],
         )),
         TopicResponse::Talk(made(record)),
-        TopicResponse::Reports(made(
-            json!([{ "name": "acme-bill", "of": "statement", "by": "whole",
-            "every": "month", "format": "html and xlsx", "client": "acme", "email": [] }]),
-        )),
         TopicResponse::Unwritten(made(
             json!([{ "crm": "own", "call": "call_70", "since_at": ago(900),
             "number": "+861062345761", "name": "王伟", "agent": "agent002" }]),
@@ -231,7 +227,6 @@ fn lists_for_customers_show_the_worst_first() {
             "V",
             &["1 key fields complete", "80%", "Repaired again"],
         ),
-        ("reports", ":report\n", &["acme-bill", "statement"]),
         ("unwritten", ":unwr\n", &["own", "王伟", "15 min"]),
     ] {
         let mut desk = Desk::new();
@@ -259,7 +254,6 @@ fn everything_about_a_customer_can_be_opened() {
             "VG\n",
             &["count(repair) >= 2", "Say sorry first"],
         ),
-        ("report", ":report\n\n", &["html and xlsx", "acme"]),
         ("talk", ":unwr\n\n", &["Lisa Berg", "complaint", "1:19"]),
     ] {
         let mut desk = Desk::new();
@@ -359,18 +353,11 @@ fn cases_and_campaigns_are_changed_by_key_and_taken_back() {
     }
 }
 
-#[test]
-fn words_of_an_office_find_a_list_or_a_command() {
-    for (typed, shown) in [
-        ("statement", "acme-bill"),
-        ("erase", "strowger customer erase"),
-        ("delete", "strowger customer erase"),
-    ] {
-        let mut desk = Desk::new();
-        desk.keys(&format!(":{typed}\n"));
-        assert_eq!(desk.app.mode, Mode::Browse);
-        let screen = desk.screen(SIZE);
-        assert!(screen.contains(shown), "{typed}: {screen}");
+/// Opens the first alarm. Reports are a generic list, which is fetched only then.
+fn open_alarm(desk: &mut Desk) {
+    desk.keys("7\n");
+    if desk.app.listing().is_some() {
+        desk.serve(json!([{ "name": "acme-bill" }]));
     }
 }
 
@@ -379,14 +366,14 @@ fn problem_leads_to_the_list_behind_it() {
     for (code, about, shown) in [
         ("SW0690", "complaint", "Cases /complaint"),
         ("SW0702", "check", "Winter check"),
-        ("SW0674", "acme-bill", "GENERATED TO"),
+        ("SW0674", "acme-bill", "▸! acme-bill"),
         ("SW0665", "own", "SYSTEM"),
     ] {
         let mut desk = Desk::new();
         let alarms = made(json!([alarm(code, about, "something is wrong")]));
         let board = Board { alarms, ..board(0) };
         desk.answer(TopicResponse::Board(Box::new(board)));
-        desk.keys("7\n");
+        open_alarm(&mut desk);
         let screen = desk.screen(SIZE);
         assert!(screen.contains(shown), "{shown} in {screen}");
     }
@@ -414,14 +401,15 @@ fn filter_finds_cases_by_kind_and_product() {
 fn whole_reason_of_a_problem_can_be_read() {
     let reason = "2 calls wait to be written to the system own: it answers with HTTP 401";
     for (code, about, keys) in [
-        ("SW0665", "own", "7\n\n"),
-        ("SW0674", "acme-bill", "7\n\n"),
-        ("SW0702", "check", "7\n"),
+        ("SW0665", "own", "\n"),
+        ("SW0674", "acme-bill", "\n"),
+        ("SW0702", "check", ""),
     ] {
         let mut desk = Desk::new();
         let alarms = made(json!([alarm(code, about, reason)]));
         let board = Board { alarms, ..board(0) };
         desk.answer(TopicResponse::Board(Box::new(board)));
+        open_alarm(&mut desk);
         desk.keys(keys);
         let screen = desk.screen(SIZE);
         assert!(screen.contains("HTTP 401"), "{code}: {screen}");

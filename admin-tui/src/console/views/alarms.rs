@@ -137,7 +137,7 @@ fn meant(alarm: &Alarm) -> Target {
         (CAMPAIGN_IDLE, [campaign]) => Target::new(TargetKind::Campaign, campaign),
         (CAMPAIGN_IDLE, _) => list(View::Campaigns),
         (MESSAGE_PROBLEMS, _) => list(View::Conversations),
-        (REPORT_MISSING, _) => list(View::Reports),
+        (REPORT_MISSING, _) => Target::new(TargetKind::List, "Reports"),
         (CALLS_UNWRITTEN, _) => list(View::Unwritten),
         (TARGET_BREACHED, [name]) => Target::new(TargetKind::Talks, &format!("target\t{name}")),
         (CANARY_ROLLED_BACK, [name]) => Target::new(TargetKind::Talks, &format!("canary\t{name}")),

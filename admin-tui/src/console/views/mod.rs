@@ -1,7 +1,6 @@
 //! The content of each list, and of each thing that is opened. This module neither draws nor sends
 //! requests.
 
-mod actors;
 mod adherence;
 mod agents;
 mod alarms;
@@ -20,6 +19,7 @@ mod mailboxes;
 mod nodes;
 mod outcomes;
 mod queues;
+mod resource;
 mod reviews;
 mod steps;
 mod talks;
@@ -253,13 +253,12 @@ pub fn grid(part: Pane, look: &ViewContext<'_>, filter: &str) -> Grid {
         View::Callbacks => customers::callbacks(look),
         View::Conversations => conversations::grid(look),
         View::Channels => conversations::channels(look),
-        View::Actors => actors::grid(look),
+        View::Resources => resource::grid(look),
         View::Adherence => adherence::grid(look),
         View::Hours => machines::hours(look),
         View::Causes => cases::causes(look),
         View::Campaigns => campaigns::grid(look),
         View::Steps => steps::grid(look),
-        View::Reports => talks::reports(look),
         View::Unwritten => talks::pending_write_backs(look),
         View::Targets => targets::grid(look),
         View::Recordings => talks::recordings(look),
@@ -272,7 +271,7 @@ pub fn grid(part: Pane, look: &ViewContext<'_>, filter: &str) -> Grid {
 /// The headings of all lists: they have translations.
 #[cfg(test)]
 pub fn all_headings() -> impl Iterator<Item = &'static str> {
-    let all: [&'static [super::grid::Column]; 30] = [
+    let all: [&'static [super::grid::Column]; 29] = [
         &conversations::COLUMNS,
         &conversations::CHANNELS,
         &alarms::COLUMNS,
@@ -284,7 +283,7 @@ pub fn all_headings() -> impl Iterator<Item = &'static str> {
         &calls::STUCK,
         &calls::COLUMNS,
         &machines::PHONES,
-        &actors::COLUMNS,
+        &resource::INDEX,
         &adherence::COLUMNS,
         &machines::HOURS,
         &nodes::COLUMNS,
@@ -298,7 +297,6 @@ pub fn all_headings() -> impl Iterator<Item = &'static str> {
         &cases::CAUSES,
         &campaigns::COLUMNS,
         &steps::COLUMNS,
-        &talks::REPORTS,
         &talks::UNWRITTEN,
         &talks::RECORDINGS,
         &reviews::COLUMNS,
@@ -328,7 +326,6 @@ pub fn main_topic(kind: TargetKind) -> Option<Topic> {
         TargetKind::Task => Some(Topic::Task),
         TargetKind::Trial => Some(Topic::Trial),
         TargetKind::Step | TargetKind::Segment => Some(Topic::Steps),
-        TargetKind::Report => Some(Topic::Reports),
         // They are parts of lists that the screen has anyway, or have other ways to say that they are gone.
         TargetKind::Alarm
         | TargetKind::Queue
@@ -342,7 +339,8 @@ pub fn main_topic(kind: TargetKind) -> Option<Topic> {
         | TargetKind::Past
         | TargetKind::Ladder
         | TargetKind::Trunk
-        | TargetKind::Actor
+        | TargetKind::Resource
+        | TargetKind::Document
         | TargetKind::Channel
         | TargetKind::Hours
         | TargetKind::Cases
@@ -400,13 +398,13 @@ fn known(target: &Target, look: &ViewContext<'_>) -> Vec<Line> {
         TargetKind::Trial => campaigns::dry_run(look, id),
         TargetKind::Step => steps::step(look, id),
         TargetKind::Segment => steps::segment(look, id),
-        TargetKind::Report => talks::report(look, id),
+        TargetKind::Document => resource::document(look),
         TargetKind::Mailbox => mailboxes::detail(look, id),
         TargetKind::Message => mailboxes::voicemail_detail(look, id),
         TargetKind::Phone => machines::phone(look, id),
         TargetKind::Conversation | TargetKind::MessageProblem => conversations::detail(look, id),
         TargetKind::Channel => conversations::channel_detail(look, id),
-        TargetKind::Actor => actors::detail(look, id),
+        TargetKind::Resource => resource::detail(look, id).unwrap_or_default(),
         TargetKind::Hours => machines::hours_detail(look, id),
         TargetKind::Node => nodes::detail(look, id),
         TargetKind::Trunk => trunks::detail(look, id),
@@ -518,6 +516,7 @@ pub fn target_name(model: &Model, target: &Target) -> String {
             calls::name(model, id).or_else(|| talks::name(model, id))
         }
         TargetKind::Conversation | TargetKind::MessageProblem => conversations::name(model, id),
+        TargetKind::Resource => resource::name(model, id),
         TargetKind::Case => cases::name(model, id),
         TargetKind::Campaign | TargetKind::Trial => campaigns::name(model, id),
         TargetKind::LeadList => model.lead_list(id).map(|list| list.name.clone()),
@@ -538,7 +537,6 @@ pub fn target_name(model: &Model, target: &Target) -> String {
         | TargetKind::Mailbox
         | TargetKind::Node
         | TargetKind::Trunk
-        | TargetKind::Actor
         | TargetKind::Past
         | TargetKind::Ladder
         | TargetKind::Review
@@ -547,7 +545,7 @@ pub fn target_name(model: &Model, target: &Target) -> String {
         | TargetKind::Cases
         | TargetKind::Tasks
         | TargetKind::Step
-        | TargetKind::Report
+        | TargetKind::Document
         | TargetKind::List => None,
     };
     text::sanitise(&known.unwrap_or_else(|| id.to_owned())).into_owned()

@@ -1,13 +1,11 @@
-//! Calls that are over, their recordings, those that are still to be written to a company's own system, and reports
-//! that the exchange writes by itself.
+//! Finished calls, their recordings, and pending CRM write-backs.
 
-use strowger_api::{Alarm, Report};
+use strowger_api::Alarm;
 
 use super::cases::{agent_display_name, indented};
 use super::{Line, ViewContext, field, heading, outsider, plain, wrapped};
 use crate::console::grid::{
-    Column, Grid, Tone, duration_cell, left, number_cell, optional_text_cell, right, row,
-    text_cell as cell,
+    Column, Grid, duration_cell, left, optional_text_cell, right, row, text_cell as cell,
 };
 use crate::console::model::Model;
 use crate::console::target::TargetKind;
@@ -36,15 +34,6 @@ pub static RECORDINGS: [Column; 7] = [
     left("OUTCOME", 9),
     left("SCORE", 16),
     left("QUEUE", 6),
-];
-
-/// Columns of the reports.
-pub static REPORTS: [Column; 5] = [
-    left("REPORT", 14),
-    left("TYPE", 9),
-    left("GENERATED TO", 16),
-    left("CLIENT", 6),
-    left("PROBLEM", 20),
 ];
 
 /// Calls that are still to be written to a company's own system, the oldest first.
@@ -191,7 +180,7 @@ pub fn name(model: &Model, id: &str) -> Option<String> {
 }
 
 /// The alarm with this code about something of the site.
-fn alarm<'a>(look: &ViewContext<'a>, code: &str, about: &str) -> Option<&'a Alarm> {
+pub(super) fn alarm<'a>(look: &ViewContext<'a>, code: &str, about: &str) -> Option<&'a Alarm> {
     let mut alarms = look.model.board.alarms.iter();
     alarms.find(|alarm| alarm.code == code && alarm.about.iter().any(|name| name == about))
 }
@@ -201,56 +190,4 @@ pub fn alarm_lines(look: &ViewContext<'_>, code: &str, about: &str) -> Vec<Line>
     let texts = alarm(look, code, about).map(|one| [&one.what, &one.next]);
     let texts = texts.into_iter().flatten();
     texts.flat_map(|text| wrapped(text)).collect()
-}
-
-/// The alarm that a report is missing.
-fn missing<'a>(look: &ViewContext<'a>, report: &Report) -> Option<&'a Alarm> {
-    alarm(look, REPORT_MISSING, &report.name)
-}
-
-/// Reports, those that are missing first.
-pub fn reports(look: &ViewContext<'_>) -> Grid {
-    let reports = look.model.reports.iter();
-    let mut reports: Vec<_> = reports.map(|one| (one, missing(look, one))).collect();
-    reports.sort_by_key(|(_, missing)| missing.is_none());
-    let rows = reports.into_iter().map(|(report, missing)| {
-        let until = report.written_until_at.as_deref();
-        let until = until.map(|time| look.model.local_time(time));
-        let what = missing.map(|alarm| alarm.what.as_str());
-        let cells = vec![
-            cell(&report.name),
-            cell(&report.of),
-            optional_text_cell(until.as_deref()),
-            optional_text_cell(report.client.as_deref()),
-            optional_text_cell(what).tone(if what.is_some() { Tone::Bad } else { Tone::Dim }),
-        ];
-        row(TargetKind::Report, &report.name, cells).urgent(missing.is_some())
-    });
-    Grid::new(&REPORTS, rows.collect(), look.words)
-}
-
-/// A report: what is wrong with it, and who gets it.
-pub fn report(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
-    let Some(report) = look.model.reports.iter().find(|one| one.name == name) else {
-        return Vec::new();
-    };
-    let mut lines = vec![heading(name)];
-    lines.extend(alarm_lines(look, REPORT_MISSING, name));
-    let until = report.written_until_at.as_deref();
-    let until = until.map(|time| look.model.local_time(time));
-    lines.extend([
-        look.field("subject", cell(&report.of)),
-        look.field("interval", cell(&report.every)),
-        look.field("format", cell(&report.format)),
-        look.field("client", optional_text_cell(report.client.as_deref())),
-        look.field("generated to", optional_text_cell(until.as_deref())),
-        look.field("node", optional_text_cell(report.node.as_deref())),
-        look.field("directory", optional_text_cell(report.folder.as_deref())),
-        look.field(
-            "recipients",
-            number_cell(report.email.len().try_into().unwrap_or(0)),
-        ),
-    ]);
-    lines.extend(report.email.iter().map(|address| plain(address)));
-    lines
 }

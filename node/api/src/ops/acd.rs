@@ -40,7 +40,7 @@ operations! {
         "shift list" [Queues, Queues, Own], Standard, ui [Key("agent start")];
     /// Imports shifts: all of them, or none.
     shift_import(): POST "/v1/shifts" body(ShiftImport) -> ShiftsImported,
-        "shift import" [Queues, No, No], Import, errors [422];
+        "shift import" [Queues, No, No], Import, errors [422], ui [Hidden];
     /// Removes the shifts that start in a period, which is required.
     shift_remove(): DELETE "/v1/shifts" query(ShiftQuery) -> _,
         "shift remove" [Queues, No, No], Standard, errors [400];

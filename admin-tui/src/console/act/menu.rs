@@ -1,0 +1,231 @@
+//! The `:` palette and the `.` action menu. Both offer only what the user may do.
+
+use std::time::Instant;
+
+use strowger_api::ops;
+
+use super::config::section_of;
+use super::{Plan, item};
+use crate::console::app::{App, Effect};
+use crate::console::ask::{InputPrompt, PromptChoice, PromptPurpose};
+use crate::console::keys::{BINDINGS, Binding, ConsoleKeyAction, Verb};
+use crate::console::need;
+use crate::console::past::PastKey;
+use crate::console::resource::catalogue::{self, Entry};
+use crate::console::resource::invocation::Invocation;
+use crate::console::resource::rows;
+use crate::console::target::{Target, TargetKind};
+use crate::console::view::View;
+use crate::console::words::with_aliases;
+
+/// What a menu item does.
+#[derive(Clone, Debug, PartialEq)]
+pub enum MenuCommand {
+    /// The same as a key, on the row that was selected when the menu opened.
+    Key(ConsoleKeyAction, Option<Target>),
+    /// Opens a generic list or starts a generic action.
+    Invoke(Box<Invocation>),
+    /// Opens a configuration form or page.
+    Config(String),
+}
+
+type MenuItem = (PromptChoice, MenuCommand);
+
+impl App {
+    /// True if the user may do this with a row of this kind.
+    pub(in crate::console) fn permits(
+        &self,
+        act: ConsoleKeyAction,
+        kind: Option<TargetKind>,
+    ) -> bool {
+        let operation = match (act, kind) {
+            (ConsoleKeyAction::Do(Verb::Edit), Some(kind))
+                if section_of(kind).is_some_and(|section| !self.may_configure(section, false)) =>
+            {
+                None
+            }
+            (ConsoleKeyAction::Past(PastKey::Ladder), _) => Some(ops::call_ladder::OPERATION),
+            (ConsoleKeyAction::Import, _)
+                if self.shows_leads() || kind == Some(TargetKind::Campaign) =>
+            {
+                Some(ops::list_import::OPERATION)
+            }
+            // In the DNC list, for example, it would seem to import that list.
+            (ConsoleKeyAction::Import, _)
+                if self
+                    .listing()
+                    .is_some_and(|one| one.entry.title != "Customer list") =>
+            {
+                None
+            }
+            (ConsoleKeyAction::Import, _) => Some(ops::customer_import::OPERATION),
+            (ConsoleKeyAction::Do(verb), Some(kind)) => need::operation(&self.model, verb, kind),
+            (ConsoleKeyAction::New, _) if self.listing().is_some() => self
+                .current_list()
+                .and_then(Entry::creator)
+                .map(|one| one.operation),
+            (ConsoleKeyAction::New | ConsoleKeyAction::Settings, _) => {
+                Some(ops::site_edit::OPERATION)
+            }
+            (ConsoleKeyAction::Query, _) => {
+                let has_query =
+                    |list: &&'static Entry| self.list_action(list).open_inputs().next().is_some();
+                self.current_list()
+                    .filter(has_query)
+                    .map(|list| list.operation)
+            }
+            _ => return true,
+        };
+        operation.is_some_and(|operation| self.model.permissions.allows(operation))
+    }
+
+    fn offered(&self) -> impl Iterator<Item = &'static Entry> {
+        catalogue::all().filter(|entry| {
+            self.model.permissions.allows(entry.operation)
+                && !(self.is_read_only && entry.is_mutating())
+        })
+    }
+
+    /// Views, keys, generic lists, settings and generic actions, in that order.
+    pub(super) fn palette(&self, now: Instant) -> InputPrompt {
+        let (words, target) = (self.translations(), self.intended_target(now));
+        let mut items = Vec::new();
+        for view in View::ALL {
+            if catalogue::list(view.title())
+                .is_some_and(|list| !self.model.permissions.allows(list.operation))
+            {
+                continue;
+            }
+            let act = ConsoleKeyAction::Show(view);
+            let key = BINDINGS
+                .iter()
+                .find(|one| one.act == act)
+                .map_or("", |one| one.name);
+            let label = format!("{}  {key}", words.translate(view.title()));
+            let value = format!("{} {}", with_aliases(view.title()), view.aliases());
+            items.push((item(&value, label.trim_end()), MenuCommand::Key(act, None)));
+        }
+        let keys = self.bindings_for(target.as_ref().map(|target| target.kind));
+        items.extend(
+            keys.filter(|one| !one.word.is_empty())
+                .map(|one| self.key_item(one, target.clone())),
+        );
+        let generic = self
+            .offered()
+            .filter(|entry| View::ALL.iter().all(|view| view.title() != entry.title));
+        let (mut lists, actions): (Vec<&Entry>, Vec<&Entry>) =
+            generic.partition(|entry| entry.table.is_some());
+        // `:job` means Jobs, not Job queues.
+        lists.sort_by_key(|list| list.title.len());
+        let unbound = |entry| self.action_item(Invocation::new(entry));
+        items.extend(lists.into_iter().map(unbound));
+        items.extend(self.config_commands().into_iter().map(|choice| {
+            let command = MenuCommand::Config(choice.value.clone());
+            (choice, command)
+        }));
+        items.extend(actions.into_iter().map(unbound));
+        menu(words.translate("view or command"), items)
+    }
+
+    /// The selected row's keys and generic actions, then those of the list.
+    pub(super) fn plan_action_menu(&self, now: Instant) -> Plan {
+        let mut items = self
+            .intended_target(now)
+            .map(|target| self.row_items(&target))
+            .unwrap_or_default();
+        if let Some(list) = self.current_list().filter(|_| self.opened.is_empty()) {
+            let actions = self.offered().filter(|action| list.owns(action));
+            items.extend(actions.map(|action| self.action_item(self.list_action(action))));
+        }
+        if items.is_empty() {
+            return self.no_plan();
+        }
+        Plan::Ask(menu(self.translations().translate("Actions"), items))
+    }
+
+    fn row_items(&self, target: &Target) -> Vec<MenuItem> {
+        let (mut items, mut covered) = (Vec::new(), Vec::new());
+        for binding in self
+            .bindings_for(Some(target.kind))
+            .filter(|_| target.kind != TargetKind::Resource)
+        {
+            if let ConsoleKeyAction::Do(verb) = binding.act {
+                covered.extend(
+                    need::operation(&self.model, verb, target.kind).map(ops::Operation::id),
+                );
+                if need::key_priority(&self.model, verb, target).is_some() {
+                    items.push(self.key_item(binding, Some(target.clone())));
+                }
+            }
+        }
+        let Some(found) = rows::resolve(&self.model, target) else {
+            return items;
+        };
+        let mut actions: Vec<Invocation> = self
+            .offered()
+            .filter_map(|action| self.row_action(action, target, &found))
+            .collect();
+        // A key replaces its operation, unless the generic form or variant can do more.
+        actions.retain(|one| {
+            let is_variant = one.entry.tag.is_some() && one.entry.operation.command.is_none();
+            is_variant
+                || one.open_inputs().count() > 2
+                || !covered.contains(&one.entry.operation.id())
+        });
+        actions.sort_by_key(|one| !one.entry.is_mutating());
+        items.extend(actions.into_iter().map(|one| self.action_item(one)));
+        items
+    }
+
+    fn key_item(&self, binding: &Binding, target: Option<Target>) -> MenuItem {
+        let label = format!(
+            "{}  {}",
+            self.translations().translate(binding.word),
+            binding.name
+        );
+        (
+            item(&with_aliases(binding.word), &label),
+            MenuCommand::Key(binding.act, target),
+        )
+    }
+
+    fn action_item(&self, invocation: Invocation) -> MenuItem {
+        let entry = invocation.entry;
+        let path = entry.operation.path.trim_start_matches("/v1/");
+        let path = if entry.table.is_some() && !path.contains('/') {
+            path
+        } else {
+            ""
+        };
+        let value = format!(
+            "{} {} {} {path}",
+            with_aliases(&entry.title),
+            entry.aliases(),
+            entry.operation.name
+        );
+        (
+            item(&value, &invocation.label(self.translations())),
+            MenuCommand::Invoke(Box::new(invocation)),
+        )
+    }
+
+    /// Runs the chosen item.
+    pub(super) fn run_menu_command(&mut self, command: MenuCommand, now: Instant) -> Vec<Effect> {
+        match command {
+            MenuCommand::Key(act, target) => {
+                self.haste.clear_target();
+                self.haste.on_selection_moved(target, now);
+                let effects = self.dispatch(act, now);
+                self.haste.clear_target();
+                effects
+            }
+            MenuCommand::Invoke(invocation) => self.invoke(*invocation),
+            MenuCommand::Config(value) => self.follow(self.plan_config_command(&value)),
+        }
+    }
+}
+
+fn menu(title: &str, items: Vec<MenuItem>) -> InputPrompt {
+    let (choices, commands) = items.into_iter().unzip();
+    InputPrompt::choice(title.to_owned(), PromptPurpose::Command(commands), choices)
+}

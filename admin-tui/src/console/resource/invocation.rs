@@ -1,0 +1,237 @@
+//! From an action to its form and its request.
+
+use std::io::Read;
+use std::path::Path;
+
+use base64::Engine;
+use serde_json::{Value, json};
+use strowger_api::ops::percent_encode;
+
+use super::catalogue::Entry;
+use super::listing::is_paging;
+use super::schema::{Location, Property};
+use super::{Arguments, labels, plain_text};
+use crate::client::Client;
+use crate::console::form::{Field, FieldKind, Form};
+use crate::console::words::{Translations, english};
+use crate::error::{Failure, describe_read_error};
+use crate::{limits, text};
+
+/// Above every operation's own limit, which the node reports.
+const FILE_BYTES_MAX: u64 = 16 << 20;
+
+/// An action that the user can choose.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Invocation {
+    /// Its operation.
+    pub entry: &'static Entry,
+    /// The inputs that are already known.
+    pub bound: Arguments,
+    /// The form's initial values.
+    pub initial: Value,
+    /// The name of the row that it acts on, if any.
+    pub subject: Option<String>,
+    /// It applies to the marked rows.
+    pub is_bulk: bool,
+}
+
+impl Invocation {
+    /// An action without a row.
+    pub fn new(entry: &'static Entry) -> Self {
+        Self {
+            entry,
+            bound: Arguments::new(),
+            initial: Value::Null,
+            subject: None,
+            is_bulk: false,
+        }
+    }
+
+    /// Its translated title and subject.
+    pub fn label(&self, words: &Translations) -> String {
+        let title = labels::title(self.entry, words);
+        self.subject
+            .as_ref()
+            .map_or_else(|| title.to_owned(), |subject| format!("{title}: {subject}"))
+    }
+
+    /// The inputs left for the user.
+    pub fn open_inputs(&self) -> impl Iterator<Item = &Property> {
+        let is_selected = self.subject.is_some() && self.entry.takes_filter();
+        self.entry.inputs.iter().filter(move |input| {
+            // Correlation ids and concurrency guards.
+            let is_internal =
+                !input.is_required && ["command", "version", "seen"].contains(&input.name.as_str());
+            !(is_selected
+                || is_internal
+                || self.bound.contains_key(&input.name)
+                || is_paging(self.entry, &input.name))
+        })
+    }
+
+    /// The fields of its form.
+    pub fn fields(&self, words: &Translations) -> Vec<Field> {
+        self.open_inputs()
+            .map(|input| {
+                let kind = if is_duration(input) {
+                    FieldKind::Text
+                } else {
+                    input.kind
+                };
+                let hint = match input.location {
+                    Location::File => english("The path of a file on this computer."),
+                    _ => input.description.as_str(),
+                };
+                let field = Field::new(&input.name, &labels::input(input, words), kind)
+                    .hint(hint)
+                    .choices(input.choices.clone())
+                    .required(input.is_required);
+                match &self.initial[&input.name] {
+                    Value::Null => field,
+                    value => field.value(value),
+                }
+            })
+            .collect()
+    }
+
+    /// What the user has entered; for a `PATCH`, only the changes. Fails with the index of an invalid duration.
+    pub fn entered(&self, form: &Form) -> Result<Arguments, usize> {
+        let is_patch = self.entry.operation.method == "PATCH";
+        let mut values = if is_patch {
+            form.changes()
+        } else {
+            form.values()
+        };
+        for (index, input) in self.open_inputs().enumerate() {
+            let Some(value) = values.get_mut(&input.name) else {
+                continue;
+            };
+            match input.kind {
+                _ if is_duration(input) && !value.is_null() => {
+                    let typed = plain_text(value);
+                    *value = typed
+                        .parse::<u64>()
+                        .or_else(|_| text::duration_s(&typed))
+                        .map_err(|_| index)?
+                        .into();
+                }
+                FieldKind::Map if is_patch => {
+                    *value = merge_patch(&self.initial[&input.name], value)
+                }
+                // `null` would leave the field unchanged.
+                FieldKind::Text if value.is_null() => *value = json!(""),
+                FieldKind::List if value.is_null() => *value = json!([]),
+                _ => {}
+            }
+        }
+        Ok(values)
+    }
+}
+
+/// True for an input in seconds, which also accepts `30m` or `2h`.
+pub fn is_duration(input: &Property) -> bool {
+    input.kind == FieldKind::Integer && input.name.ends_with("_s")
+}
+
+/// The changed keys, with `null` for removed ones. Unchanged values may be masked, and must not be written back.
+fn merge_patch(old: &Value, new: &Value) -> Value {
+    let keys = [old, new]
+        .into_iter()
+        .filter_map(Value::as_object)
+        .flat_map(Arguments::keys);
+    keys.filter(|key| old[*key] != new[*key])
+        .map(|key| (key.clone(), new[key].clone()))
+        .collect()
+}
+
+/// The path and query of a request.
+pub fn request_target(entry: &Entry, arguments: &Arguments) -> String {
+    let mut target = entry.operation.path.to_owned();
+    for input in &entry.inputs {
+        let Some(value) = arguments.get(&input.name).filter(|value| !value.is_null()) else {
+            continue;
+        };
+        let value = percent_encode(&plain_text(value));
+        match input.location {
+            Location::Path => target = target.replace(&format!("{{{}}}", input.name), &value),
+            Location::Query => {
+                let separator = if target.contains('?') { "&" } else { "?" };
+                target.extend([separator, &input.name, "=", &value]);
+            }
+            Location::Body | Location::File => {}
+        }
+    }
+    target
+}
+
+/// A request with all its inputs.
+#[derive(Clone, Debug, PartialEq)]
+pub struct OperationRequest {
+    /// Its operation.
+    pub entry: &'static Entry,
+    /// Its inputs.
+    pub arguments: Arguments,
+    /// The form to return to if it fails or is not confirmed.
+    pub form: Option<Box<Form>>,
+}
+
+impl OperationRequest {
+    /// Its body. Reads the files that it names.
+    pub fn body(&self) -> Result<Value, Failure> {
+        let mut body = json!({});
+        for input in &self.entry.inputs {
+            // A path parameter shadows a property of the same name.
+            let location = self.entry.input(&input.name).map(|first| first.location);
+            match (location, self.arguments.get(&input.name)) {
+                (Some(Location::Body), Some(value)) => body[&input.name] = value.clone(),
+                (Some(Location::File), Some(path)) => {
+                    body[&input.name] = upload(Path::new(&plain_text(path)))?
+                }
+                _ => {}
+            }
+        }
+        if let Some(tag) = &self.entry.tag {
+            body["type"] = json!(tag);
+        }
+        if self.entry.operation.command.is_some() {
+            body["id"] = json!(crate::cli::command_id());
+        }
+        Ok(body)
+    }
+
+    /// Sends it. Blocks.
+    pub fn send(&self, client: &Client) -> Result<Value, Failure> {
+        let client = client.fork(limits::APPLY_TIMEOUT)?;
+        let target = request_target(self.entry, &self.arguments);
+        let mut response: Value =
+            client.request(self.entry.operation.method, &target, Some(&self.body()?))?;
+        if self.entry.secret() == Some("path")
+            && let Some(path) = response.get_mut("path")
+        {
+            *path = json!(crate::cli::external_endpoint(&client).url(&plain_text(path)));
+        }
+        Ok(response)
+    }
+}
+
+fn upload(path: &Path) -> Result<Value, Failure> {
+    let failed = |why: &str| {
+        Failure::usage(
+            format!("cannot read {}: {why}", path.display()),
+            "check the path",
+        )
+    };
+    // Opening a FIFO would block.
+    if path.exists() && !path.is_file() {
+        return Err(failed("not a regular file"));
+    }
+    let mut bytes = Vec::new();
+    std::fs::File::open(path)
+        .and_then(|file| file.take(FILE_BYTES_MAX).read_to_end(&mut bytes))
+        .map_err(|error| failed(&describe_read_error(&error)))?;
+    if bytes.len() as u64 == FILE_BYTES_MAX {
+        return Err(failed("the file is too large"));
+    }
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    Ok(json!({ "name": name, "base64": base64::engine::general_purpose::STANDARD.encode(bytes) }))
+}

@@ -1,0 +1,72 @@
+//! Labels of operations and fields. Translations have the keys `api TITLE` and `field LABEL`.
+
+use super::catalogue::Entry;
+use super::schema::Property;
+use crate::console::form;
+use crate::console::words::Translations;
+
+/// An entry's translated title.
+pub fn title<'a>(entry: &'a Entry, words: &'a Translations) -> &'a str {
+    words
+        .find(&format!("api {}", entry.title))
+        .unwrap_or_else(|| words.translate(&entry.title))
+}
+
+/// A response field's translated label.
+pub fn field(name: &str, words: &Translations) -> String {
+    translated(&english(name), words)
+}
+
+/// An input's translated label.
+pub fn input(input: &Property, words: &Translations) -> String {
+    let label = match input.name.as_str() {
+        "on" => "Enabled".to_owned(),
+        "at" if input.is_required => "Extension".to_owned(),
+        "at_ms" => "Offset (ms)".to_owned(),
+        name => english(
+            name.strip_suffix("_s")
+                .filter(|stem| ["delay", "ring", "timeout"].contains(stem))
+                .unwrap_or(name),
+        ),
+    };
+    translated(&label, words)
+}
+
+fn translated(label: &str, words: &Translations) -> String {
+    words
+        .find(&format!("field {label}"))
+        .unwrap_or_else(|| words.translate(label))
+        .to_owned()
+}
+
+/// A field's English label, without the unit that its formatted value shows.
+pub fn english(name: &str) -> String {
+    let stem = ["_at", "_ms", "_permille"]
+        .into_iter()
+        .find_map(|unit| name.strip_suffix(unit));
+    form::label(match name {
+        "aht_ms" => "AHT",
+        "anew" => "replace",
+        "asa_ms" => "ASA",
+        "at" | "from_at" | "left_at" => "time",
+        "began_at" => "started",
+        "by_s" | "for_s" | "ttl_s" => "duration",
+        "do_not_disturb" => "DND",
+        "held" => "legal_hold",
+        "kind" => "type",
+        "most" => "maximum",
+        "of" => "subject",
+        "on" => "target",
+        "q" => "search",
+        "sure" => "force",
+        "texts" | "what" => "description",
+        "totp" => "TOTP",
+        "why" => "reason",
+        _ => stem.unwrap_or(name),
+    })
+}
+
+/// True for a field that holds a timestamp.
+pub fn is_time(name: &str) -> bool {
+    name.ends_with("_at") || matches!(name, "at" | "start" | "end")
+}

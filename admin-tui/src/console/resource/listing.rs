@@ -1,0 +1,257 @@
+//! The open lists and their pages. Only the page under the cursor is polled.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use serde_json::Value;
+
+use super::catalogue::Entry;
+use super::invocation::request_target;
+use super::{Arguments, plain_text};
+use crate::console::app::Position;
+use crate::console::due::Freshness;
+use crate::console::form::FieldKind;
+
+const PAGE_ROWS: usize = 100;
+/// Rows requested from a list that has a limit but no cursor.
+const UNPAGED_ROWS: usize = 1_000;
+const PAGES_MAX: usize = 100;
+
+/// The state of the generic views.
+#[derive(Debug, Default)]
+pub struct Resources {
+    /// The open lists, each opened from the one before.
+    pub stack: Vec<Listing>,
+    /// The response or row that is being inspected.
+    pub document: Value,
+    /// Credentials that wait for the current dialog to close.
+    pub secrets: VecDeque<Vec<String>>,
+}
+
+impl Resources {
+    /// Stores a page of the open list. True if anything has changed.
+    pub fn store(&mut self, path: &str, response: &Value) -> bool {
+        self.stack
+            .last_mut()
+            .is_some_and(|listing| listing.store(path, response))
+    }
+}
+
+/// An open list.
+#[derive(Debug)]
+pub struct Listing {
+    /// Its operation.
+    pub entry: &'static Entry,
+    /// Its path parameters and query.
+    pub arguments: Arguments,
+    /// Where Esc returns to.
+    pub origin: Position,
+    pages: Vec<Page>,
+    /// The index of the page to request.
+    wanted: usize,
+}
+
+#[derive(Debug, PartialEq)]
+struct Page {
+    rows: Vec<(String, Value)>,
+    next: Option<String>,
+    is_truncated: bool,
+    is_stale: bool,
+}
+
+/// The names of a list's page size and cursor parameters.
+fn paging(entry: &Entry) -> (Option<&'static str>, Option<&'static str>) {
+    let first =
+        |names: [&'static str; 2]| names.into_iter().find(|name| entry.input(name).is_some());
+    (first(["last", "limit"]), first(["before", "after"]))
+}
+
+/// True for a parameter that paging sets.
+pub fn is_paging(entry: &Entry, name: &str) -> bool {
+    entry.table.is_some()
+        && paging(entry).1.is_some()
+        && ["last", "limit", "before", "after"].contains(&name)
+}
+
+impl Listing {
+    /// A list without pages.
+    pub fn new(entry: &'static Entry, arguments: Arguments, origin: Position) -> Self {
+        Self {
+            entry,
+            arguments,
+            origin,
+            pages: Vec::new(),
+            wanted: 0,
+        }
+    }
+
+    /// The loaded rows with their unique ids.
+    pub fn rows(&self) -> impl Iterator<Item = &(String, Value)> {
+        self.pages.iter().flat_map(|page| &page.rows)
+    }
+
+    /// A row by id.
+    pub fn row(&self, id: &str) -> Option<&Value> {
+        self.rows().find(|(own, _)| own == id).map(|(_, row)| row)
+    }
+
+    /// True once the first page has arrived.
+    pub fn is_loaded(&self) -> bool {
+        !self.pages.is_empty()
+    }
+
+    /// True if the node may have further rows.
+    pub fn has_more(&self) -> bool {
+        self.pages
+            .last()
+            .is_some_and(|page| page.next.is_some() || page.is_truncated)
+    }
+
+    /// Paged lists are history or large tables, which are expensive to poll.
+    pub fn freshness(&self) -> Freshness {
+        if self.pages.len() > 1 {
+            Freshness::Seldom
+        } else if paging(self.entry).1.is_some() {
+            Freshness::News
+        } else {
+            Freshness::Rare
+        }
+    }
+
+    /// Reloads all pages.
+    pub fn invalidate(&mut self) {
+        self.pages.iter_mut().for_each(|page| page.is_stale = true);
+    }
+
+    /// Chooses the page to request: a stale one, the next one if more rows are needed, or that of the selected row.
+    pub fn follow(&mut self, selected: Option<&str>, needs_more: bool) {
+        let pages = &self.pages;
+        let can_grow =
+            pages.len() < PAGES_MAX && pages.last().is_some_and(|page| page.next.is_some());
+        let is_selected = |page: &Page| {
+            page.rows
+                .iter()
+                .any(|(id, _)| Some(id.as_str()) == selected)
+        };
+        let stale = pages.iter().position(|page| page.is_stale);
+        let next = (needs_more && can_grow).then_some(pages.len());
+        self.wanted = stale
+            .or(next)
+            .or_else(|| pages.iter().position(is_selected))
+            .unwrap_or(0);
+    }
+
+    /// The path to request.
+    pub fn path(&self) -> String {
+        self.page_path(self.wanted)
+    }
+
+    fn cursor(&self, index: usize) -> Option<&str> {
+        self.pages.get(index.checked_sub(1)?)?.next.as_deref()
+    }
+
+    fn page_path(&self, index: usize) -> String {
+        let (mut arguments, (size, cursor)) = (self.arguments.clone(), paging(self.entry));
+        if let Some(name) = size {
+            arguments.insert(name.to_owned(), self.page_size().into());
+        }
+        if let Some((name, value)) = cursor.zip(self.cursor(index)) {
+            arguments.insert(name.to_owned(), value.into());
+        }
+        request_target(self.entry, &arguments)
+    }
+
+    fn page_size(&self) -> usize {
+        let chosen = self
+            .arguments
+            .get("limit")
+            .and_then(|limit| plain_text(limit).parse().ok());
+        chosen.unwrap_or(if paging(self.entry).1.is_some() {
+            PAGE_ROWS
+        } else {
+            UNPAGED_ROWS
+        })
+    }
+
+    /// Stores a response, unless it belongs to another list.
+    fn store(&mut self, path: &str, response: &Value) -> bool {
+        let Some(index) = (0..=self.pages.len()).find(|index| self.page_path(*index) == path)
+        else {
+            return false;
+        };
+        let page = self.parse(index, response);
+        match self.pages.get_mut(index) {
+            Some(old) if *old == page => return false,
+            Some(old) if old.next == page.next => *old = page,
+            // Later pages would overlap or leave a gap.
+            _ => {
+                self.pages.truncate(index);
+                self.pages.push(page);
+            }
+        }
+        true
+    }
+
+    fn parse(&self, index: usize, response: &Value) -> Page {
+        let (size, cursor) = paging(self.entry);
+        let field = self
+            .entry
+            .table
+            .as_ref()
+            .and_then(|table| table.rows_field.as_ref());
+        let rows = field.map_or(response, |field| &response[field]);
+        let rows = rows.as_array().map(Vec::as_slice).unwrap_or_default();
+        let is_full = size.is_some() && rows.len() >= self.page_size();
+        let next = cursor.and_then(|name| {
+            if field.is_some() {
+                return response.get("next").or(response.get("cursor"));
+            }
+            // Lists paged by sequence number also limit a page's bytes, so only an empty page ends them.
+            let is_sequence = self.entry.input(name)?.kind == FieldKind::Integer;
+            let last = rows.last().filter(|_| is_full || is_sequence)?;
+            Some(last.get("cursor").unwrap_or(last))
+        });
+        let next = next.map(|next| {
+            if next.is_object() {
+                self.row_cursor(next)
+            } else {
+                plain_text(next)
+            }
+        });
+        let next = next.filter(|next| !next.is_empty());
+        // Some queries ignore the cursor, and repeat their only page.
+        let is_repeated = next.is_some() && next.as_deref() == self.cursor(index);
+        let mut seen = BTreeSet::new();
+        let rows = rows
+            .iter()
+            .filter(|_| !is_repeated)
+            .enumerate()
+            .map(|(position, row)| {
+                let id = self.entry.row_id(row);
+                let is_unique = seen.insert(id.clone());
+                (
+                    if is_unique {
+                        id
+                    } else {
+                        format!("{id} #{position}")
+                    },
+                    row.clone(),
+                )
+            });
+        Page {
+            rows: rows.collect(),
+            next: next.filter(|_| !is_repeated),
+            is_truncated: is_repeated || (is_full && cursor.is_none()),
+            is_stale: false,
+        }
+    }
+
+    /// The cursor of a row without one: its key, except for parts that the query sets, joined by dots.
+    fn row_cursor(&self, row: &Value) -> String {
+        let parts = self.entry.key().iter().enumerate();
+        let parts = parts.filter(|(index, field)| *index == 0 || self.entry.input(field).is_none());
+        parts
+            .map(|(_, field)| plain_text(&row[field]))
+            .collect::<Vec<_>>()
+            .join(".")
+    }
+}

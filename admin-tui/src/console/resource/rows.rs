@@ -1,0 +1,108 @@
+//! The API list and JSON behind a row, so that hand-written views get generic actions too.
+
+use serde_json::{Value, json};
+
+use super::catalogue::{self, Entry};
+use crate::console::model::Model;
+use crate::console::target::{Target, TargetKind};
+
+/// A row's list and fields. If only its id is known, that is the only field.
+pub fn resolve(model: &Model, target: &Target) -> Option<(&'static Entry, Value)> {
+    let id = target.id.as_str();
+    let (title, row) = match target.kind {
+        TargetKind::Resource => {
+            let listing = model.resources.stack.last()?;
+            return Some((listing.entry, listing.row(id)?.clone()));
+        }
+        TargetKind::Agent => ("Agents", json!(model.agent(id))),
+        TargetKind::Queue => (
+            "Queues",
+            json!(model.board.queues.iter().find(|one| one.name == id)),
+        ),
+        TargetKind::Call => ("Calls", json!(model.call(id))),
+        TargetKind::Talk => ("Call history", json!(model.cdr(id))),
+        TargetKind::Unreached => (
+            "Abandoned",
+            json!(model.unreached.iter().find(|one| one.id == id)),
+        ),
+        TargetKind::Callback => (
+            "Callbacks",
+            json!(model.callbacks.iter().find(|one| one.id == id)),
+        ),
+        TargetKind::Mailbox => (
+            "Voicemail",
+            json!(model.mailboxes.iter().find(|one| one.name == id)),
+        ),
+        TargetKind::Message => (
+            "Voicemail messages",
+            json!(model.messages.iter().find(|one| one.id == id)),
+        ),
+        TargetKind::Conversation => (
+            "Conversations",
+            json!(model.conversations.iter().find(|one| one.id == id)),
+        ),
+        TargetKind::Phone => {
+            let phone = model
+                .phones
+                .iter()
+                .find(|one| format!("{} {}", one.extension, one.contact) == id)?;
+            ("Phones", json!(phone))
+        }
+        TargetKind::Node => ("Nodes", json!(model.nodes.iter().find(|one| one.id == id))),
+        TargetKind::Trunk => (
+            "Trunks",
+            json!(model.trunks.iter().find(|one| one.name == id)),
+        ),
+        TargetKind::Hours => (
+            "Business hours",
+            json!(model.hours.iter().find(|one| one.name == id)),
+        ),
+        TargetKind::Customer => ("Customer list", json!(model.customer(id))),
+        TargetKind::Review => (
+            "Reviews",
+            json!(model.reviews.iter().find(|one| one.id == id)),
+        ),
+        TargetKind::Case => ("Cases", json!(model.find_case(id))),
+        TargetKind::Campaign => ("Campaigns", json!(model.campaign(id))),
+        TargetKind::LeadList => ("Lead lists", json!(model.lead_list(id)?)),
+        TargetKind::Task => ("Tasks", json!(model.find_task(id))),
+        TargetKind::Segment => (
+            "Segment list",
+            json!(
+                model
+                    .steps
+                    .segments
+                    .segments
+                    .iter()
+                    .find(|one| one.name == id)
+            ),
+        ),
+        _ => return None,
+    };
+    let list = catalogue::list(title)?;
+    let key = list.key().first()?.as_str();
+    Some((
+        list,
+        if row.is_null() {
+            json!({ key: id })
+        } else {
+            row
+        },
+    ))
+}
+
+/// The hand-written page of the object that a field names.
+pub fn linked_kind(field: &str) -> Option<TargetKind> {
+    Some(match field {
+        "agent" => TargetKind::Agent,
+        "queue" => TargetKind::Queue,
+        "call" => TargetKind::Talk,
+        "customer" => TargetKind::Customer,
+        "case" => TargetKind::Case,
+        "campaign" => TargetKind::Campaign,
+        "interaction" => TargetKind::Conversation,
+        "review" => TargetKind::Review,
+        "task" => TargetKind::Task,
+        _ => return None,
+    })
+}

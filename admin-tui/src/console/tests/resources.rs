@@ -1,0 +1,404 @@
+//! Generic lists and actions.
+
+use std::collections::BTreeSet;
+
+use strowger_api::ops::{self, Content, Hint};
+
+use super::*;
+use crate::console::act::menu::MenuCommand;
+use crate::console::act::{UserAction, WriteRequest};
+use crate::console::app::Mode;
+use crate::console::ask::PromptPurpose;
+use crate::console::form::FieldKind;
+use crate::console::model::PathResponse;
+use crate::console::resource::catalogue::{self, Entry};
+use crate::console::resource::invocation::{Invocation, request_target};
+use crate::console::resource::labels;
+use crate::console::resource::permissions::Permissions;
+use crate::console::words::Languages;
+
+impl Desk {
+    fn list_path(&self) -> String {
+        self.app.listing().expect("a generic list").path()
+    }
+
+    pub(super) fn serve(&mut self, response: Value) {
+        self.answer(TopicResponse::Resource(PathResponse::new(
+            &self.list_path(),
+            response,
+        )));
+    }
+
+    fn with_list(name: &str, response: Value) -> Self {
+        let mut desk = Self::new();
+        desk.keys(&format!(":{name}\n"));
+        desk.serve(response);
+        desk
+    }
+
+    fn assert_text(&mut self, text: &str) {
+        let screen = self.screen((80, 24));
+        assert!(screen.contains(text), "no {text} in\n{screen}");
+    }
+
+    /// The generic actions of the open menu.
+    fn generic_actions(&self) -> Vec<&'static Entry> {
+        let Mode::Ask(prompt) = &self.app.mode else {
+            return Vec::new();
+        };
+        let PromptPurpose::Command(commands) = &prompt.then else {
+            return Vec::new();
+        };
+        commands
+            .iter()
+            .filter_map(|command| match command {
+                MenuCommand::Invoke(invocation) => Some(invocation.entry),
+                _ => None,
+            })
+            .collect()
+    }
+
+    /// Submits the open form with its required fields, or else its first, and confirms.
+    fn complete_dialogs(&mut self) -> Vec<Effect> {
+        let mut effects = Vec::new();
+        if let Mode::Form(form) = &mut self.app.mode {
+            for (index, field) in form.fields.iter_mut().enumerate() {
+                if field.is_required || index == 0 {
+                    field.text = match field.kind {
+                        FieldKind::Bool => "true".to_owned(),
+                        FieldKind::Map | FieldKind::Json => "{}".to_owned(),
+                        _ => field.choices.first().cloned().unwrap_or("7".to_owned()),
+                    };
+                }
+            }
+            effects = self.keys("\n");
+        }
+        if matches!(self.app.mode, Mode::Confirm(_)) {
+            effects = self.keys("y");
+        }
+        effects
+    }
+}
+
+/// The only action among the effects, with its request line and body.
+fn sent(effects: &[Effect]) -> (Box<UserAction>, String, Value) {
+    let [Effect::Do(action)] = effects else {
+        panic!("{effects:?}")
+    };
+    let WriteRequest::Operation(request) = &action.order else {
+        panic!("{action:?}")
+    };
+    let line = format!(
+        "{} {}",
+        request.entry.operation.method,
+        request_target(request.entry, &request.arguments)
+    );
+    (action.clone(), line, request.body().expect("a body"))
+}
+
+/// Opens a list from the index, and gives it one row.
+fn open_sample(desk: &mut Desk, list: &'static Entry) {
+    desk.app.show_view(View::Resources);
+    desk.keys("g");
+    let index = desk.app.grid(desk.app.focus(), desk.now);
+    let place = index
+        .rows
+        .iter()
+        .position(|row| row.target.id == list.title);
+    desk.app.select(
+        desk.app.focus(),
+        place.expect("a row in the index"),
+        desk.now,
+    );
+    desk.keys("\n");
+    desk.complete_dialogs();
+    let table = list.table.as_ref().expect("a list");
+    let row: Value = table
+        .properties
+        .iter()
+        .map(|one| {
+            let value = match one.kind {
+                FieldKind::Text => json!("x1"),
+                FieldKind::Integer => json!(1),
+                _ => Value::Null,
+            };
+            (one.name.clone(), value)
+        })
+        .collect();
+    desk.serve(match &table.rows_field {
+        Some(field) => json!({ field: [row] }),
+        None => json!([row]),
+    });
+}
+
+#[test]
+fn every_declared_list_and_action_is_in_the_palette() {
+    let mut desk = Desk::new();
+    desk.keys(":");
+    let offered = desk.generic_actions();
+    let mut titles = BTreeSet::new();
+    for entry in catalogue::all() {
+        let has_view = View::ALL.iter().any(|view| view.title() == entry.title);
+        assert!(
+            titles.insert(&entry.title),
+            "two entries are called {entry:?}"
+        );
+        assert!(has_view || offered.contains(&entry), "{entry:?}");
+        if entry.table.is_some() && !has_view {
+            desk.app.show_view(View::Now);
+            desk.keys(&format!(":{}\n", entry.title.to_lowercase()));
+            desk.complete_dialogs();
+            assert_eq!(desk.app.current_list(), Some(entry));
+        }
+    }
+    let declared = ops::all()
+        .filter(|one| one.access != ops::Access::PerCommand)
+        .chain(ops::COMMANDS);
+    for operation in declared.filter(|one| catalogue::is_offered(one)) {
+        let is_synonym =
+            |entry: &Entry| operation.command.is_some() && entry.title == operation.name;
+        let id = operation.id();
+        let entry = catalogue::all().find(|entry| is_synonym(entry) || entry.operation.id() == id);
+        let entry = entry.unwrap_or_else(|| panic!("{} is missing", operation.id()));
+        let is_list = operation.method == "GET" && matches!(operation.response, Content::List(_));
+        assert!(!is_list || entry.table.is_some(), "{entry:?}");
+        let fields = entry
+            .table
+            .as_ref()
+            .map_or(&entry.inputs, |table| &table.properties);
+        for hint in operation.hints {
+            if let Hint::Fields(names) | Hint::Key(names) = hint {
+                let exists = |name: &str| fields.iter().any(|field| field.name == name);
+                assert!(names.split(' ').all(exists), "{entry:?}: {hint:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn every_list_opens_and_each_of_its_actions_sends_a_request() {
+    let (mut desk, mut menus) = (Desk::new(), String::new());
+    for list in catalogue::lists() {
+        open_sample(&mut desk, list);
+        desk.assert_text("x1");
+        desk.keys(".");
+        let actions = desk.generic_actions();
+        menus += &format!("{list:?}: {actions:?}\n");
+        for (index, action) in actions.into_iter().enumerate() {
+            open_sample(&mut desk, list);
+            let mut effects = desk.keys(&format!(".{}\n", "↓".repeat(index)));
+            assert!(effects.is_empty() || !action.is_destructive(), "{action:?}");
+            effects.extend(desk.complete_dialogs());
+            let line = match action.table {
+                Some(_) => {
+                    assert_eq!(desk.app.current_list(), Some(action));
+                    desk.list_path()
+                }
+                None => {
+                    assert_eq!(effects.len(), 1, "{list:?}: {action:?}");
+                    let (_, line, body) = sent(&effects);
+                    if action.operation.command.is_some() {
+                        made::<strowger_api::Command>(body);
+                    }
+                    line
+                }
+            };
+            assert!(!line.contains('{'), "{list:?}: {line}");
+        }
+    }
+    insta::assert_snapshot!("action_menus", menus);
+}
+
+#[test]
+fn titles_columns_and_inputs_are_translated() {
+    let languages = Languages::load(Some("zh")).expect("built in");
+    let (words, mut missing) = (languages.current(), BTreeSet::new());
+    for entry in catalogue::all() {
+        missing.insert(format!("api {}", labels::title(entry, words)));
+        let columns = entry
+            .table
+            .iter()
+            .flat_map(|table| &table.fields)
+            .map(|name| labels::field(name, words));
+        let inputs = Invocation::new(entry)
+            .fields(words)
+            .into_iter()
+            .map(|field| field.label);
+        missing.extend(columns.chain(inputs).map(|label| format!("field {label}")));
+    }
+    missing.retain(|text| text.is_ascii());
+    assert!(missing.is_empty(), "zh-api.toml lacks {missing:?}");
+}
+
+#[test]
+fn short_names_find_their_lists() {
+    let mut desk = Desk::new();
+    for (typed, title) in [
+        ("user", "Users"),
+        ("audit", "Audit log"),
+        ("dnc", "DNC list"),
+        ("outage", "Outages"),
+        ("job", "Jobs"),
+        ("ban", "Bans"),
+        ("actors", "Actors"),
+        ("report", "Reports"),
+        ("statement", "Reports"),
+        ("record", "Recordings"),
+        ("night", "Business hours"),
+    ] {
+        desk.keys(&format!("4:{typed}\n"));
+        assert_eq!(desk.app.view_title(), title);
+    }
+}
+
+#[test]
+fn pages_follow_the_cursor_and_the_query() {
+    let page = |from: u32, to: u32| -> Value {
+        (from..to).map(|n| json!({ "cursor": format!("c{n}"), "at": AT, "by": format!("user{n}\u{1b}[2J") })).collect()
+    };
+    let mut desk = Desk::with_list("audit", page(0, 100));
+    assert_eq!(desk.list_path(), "/v1/audit?last=100");
+    assert!(!desk.screen((80, 24)).contains('\u{1b}'));
+    desk.keys("G");
+    let second = desk.list_path();
+    assert_eq!(second, "/v1/audit?last=100&before=c99");
+    desk.serve(page(100, 120));
+    desk.keys("/user119\n");
+    desk.assert_text("1 of 120");
+    desk.keys("&\t\tann\n");
+    assert_eq!(desk.list_path(), "/v1/audit?last=100&by=ann");
+    desk.answer(TopicResponse::Resource(PathResponse::new(
+        &second,
+        page(0, 1),
+    )));
+    desk.assert_text("loading…");
+    desk.keys("\u{1b}");
+    assert_eq!(desk.app.view, View::Now);
+}
+
+#[test]
+fn a_failed_form_keeps_its_input_and_a_secret_stays_until_dismissed() {
+    let mut desk = Desk::with_list("users", json!([]));
+    let (action, line, body) = sent(&desk.keys("Nann\tsupervisor\n"));
+    assert_eq!(
+        (line.as_str(), body),
+        (
+            "POST /v1/users",
+            json!({ "name": "ann", "role": "supervisor" })
+        )
+    );
+    desk.send(Msg::Invoked(
+        action,
+        Err(Failure::usage("name taken", "choose another")),
+    ));
+    desk.assert_text("name taken");
+    let (action, _, body) = sent(&desk.keys("\n"));
+    assert_eq!(body["name"], "ann");
+    let link = "https://pbx.example/login#secret";
+    desk.send(Msg::Invoked(
+        action,
+        Ok(json!({ "user": "ann", "link": link })),
+    ));
+    desk.now += Duration::from_secs(600);
+    desk.keys("3q\n");
+    desk.assert_text(link);
+    desk.keys("\u{1b}");
+    assert!(!desk.screen((80, 24)).contains(link));
+}
+
+#[test]
+fn a_row_supplies_the_path_query_or_filter() {
+    let mut desk = Desk::with_list("dnc", json!([{ "number": "+4930", "client": "acme" }]));
+    assert!(desk.keys("xnx").is_empty());
+    assert_eq!(
+        sent(&desk.keys("y")).1,
+        "DELETE /v1/optouts/%2B4930?client=acme"
+    );
+
+    let mut desk = Desk::with_list("jobs", json!([{ "id": "crm/a/1" }, { "id": "crm/a/2" }]));
+    assert_eq!(sent(&desk.keys("j.retry\n")).2, json!({ "id": "crm/a/2" }));
+    let (action, _, body) = sent(&desk.keys("*.discard\ny"));
+    assert_eq!(body, json!({ "id": "crm/a/1" }));
+    let mut next = desk.send(Msg::Invoked(action, Ok(json!({ "count": 1 }))));
+    next.retain(|effect| matches!(effect, Effect::Do(_)));
+    assert_eq!(sent(&next).2, json!({ "id": "crm/a/2" }));
+}
+
+#[test]
+fn a_rejected_query_opens_its_form() {
+    let mut desk = Desk::new();
+    desk.keys(":tasks\n");
+    let failure = crate::client::failure_from_response(&endpoint("127.0.0.1"), 400, "");
+    desk.send(Msg::Missed(Topic::Resource, failure));
+    desk.keys("spring\n");
+    assert_eq!(desk.list_path(), "/v1/tasks?campaign=spring&limit=100");
+}
+
+#[test]
+fn a_sql_query_shows_its_result() {
+    let mut desk = Desk::new();
+    let (action, ..) = sent(&desk.keys(":sql query\nselect 1\n"));
+    desk.send(Msg::Invoked(action, Ok(json!({ "rows": [["sales", 42]] }))));
+    desk.assert_text("sales │ 42");
+}
+
+#[test]
+fn an_edit_sends_only_its_changes() {
+    let fields = json!({ "city": "Bonn", "iban": "***", "plan": "a" });
+    let row = json!({ "id": "c1", "name": "Ann", "numbers": ["+49***"], "tier": "VIP", "fields": fields, "version": 4 });
+    let mut desk = Desk::with_list("customer list", json!([row]));
+    desk.keys("E\t\t");
+    desk.key(KeyCode::Backspace);
+    let (_, line, body) = sent(&desk.keys("\t\tiban=***, plan=b\n"));
+    assert_eq!(line, "PATCH /v1/customers/c1");
+    assert_eq!(
+        body,
+        json!({ "tier": "", "fields": { "city": null, "plan": "b" }, "version": 4 })
+    );
+}
+
+#[test]
+fn forbidden_actions_are_not_offered() {
+    let mut desk = Desk::new();
+    desk.keys("6");
+    desk.assert_text("d disable");
+    desk.answer(TopicResponse::Permissions(Permissions::of_role(
+        "supervisor",
+    )));
+    assert!(!desk.screen((160, 45)).contains("d disable"));
+    desk.keys("d");
+    desk.assert_text("not permitted");
+    desk.keys(":audit");
+    desk.assert_text("no matches");
+    for (role, keys) in [
+        ("reader", "3:"),
+        ("reader", "3."),
+        ("admin", "R3:"),
+        ("admin", "R3."),
+    ] {
+        let mut desk = Desk::new();
+        desk.answer(TopicResponse::Permissions(Permissions::of_role(role)));
+        desk.keys(keys);
+        let actions = desk.generic_actions();
+        assert!(
+            !actions.is_empty() && actions.iter().all(|one| !one.is_mutating()),
+            "{actions:?}"
+        );
+        assert!(!desk.screen((160, 45)).contains("sign out"));
+    }
+}
+
+#[test]
+fn night_mode_lasts_until_the_next_scheduled_change() {
+    let mut desk = Desk::new();
+    let mut hours = desk.app.model.hours.clone();
+    hours[0].next_change_at = Some(ago(-3_600));
+    desk.answer(TopicResponse::Hours(hours));
+    let effects = desk.keys(":night\nn");
+    let closed = WriteRequest::Command(strowger_api::Action::HoursOverride {
+        hours: "office".to_owned(),
+        open: Some(false),
+        for_s: Some(3_600),
+    });
+    assert!(matches!(&effects[..], [Effect::Do(action)] if action.order == closed));
+}

@@ -1,0 +1,219 @@
+//! Any list of the API as a table, and any JSON value as a page.
+
+use serde_json::Value;
+
+use super::{LINE_WIDTH, Line, ViewContext, field, heading, plain, talks, wrapped};
+use crate::console::grid::{Cell, Column, Grid, Tone, left, priority_column, row, text_cell};
+use crate::console::model::Model;
+use crate::console::resource::{catalogue, labels, rows};
+use crate::console::target::TargetKind;
+use crate::{render, text};
+
+/// Lines of a page; a SQL result can have far more.
+const LINES_MAX: usize = 5_000;
+const NAME_WIDTH_MAX: usize = 30;
+
+/// The columns of the index of all lists.
+pub static INDEX: [Column; 2] = [priority_column("RESOURCE", 16), left("API PATH", 20)];
+
+/// The open list, or else the index.
+pub fn grid(look: &ViewContext<'_>) -> Grid {
+    let open = look.model.resources.stack.last();
+    let Some((listing, table)) = open.and_then(|one| Some((one, one.entry.table.as_ref()?))) else {
+        return index(look);
+    };
+    let rows = listing.rows().map(|(id, item)| {
+        let cells = table
+            .fields
+            .iter()
+            .map(|name| column_cell(look, name, &item[name]));
+        let has_alarm = listing
+            .entry
+            .alarm()
+            .is_some_and(|code| talks::alarm(look, code, id).is_some());
+        let has_failed = matches!(item["state"].as_str(), Some("failed" | "unknown"));
+        row(TargetKind::Resource, id, cells.collect())
+            .with_alias(Some(id))
+            .urgent(has_alarm || has_failed)
+    });
+    let mut grid = Grid::new(&table.columns, rows.collect(), look.words);
+    grid.heads = table
+        .fields
+        .iter()
+        .map(|name| labels::field(name, look.words).to_uppercase())
+        .collect();
+    grid.truncated(listing.has_more())
+}
+
+fn index(look: &ViewContext<'_>) -> Grid {
+    let mut lists: Vec<_> = catalogue::lists()
+        .filter(|list| look.model.permissions.allows(list.operation))
+        .collect();
+    lists.sort_by_key(|list| list.title.to_lowercase());
+    let rows = lists.into_iter().map(|list| {
+        let cells = vec![
+            text_cell(labels::title(list, look.words)),
+            text_cell(list.operation.path).tone(Tone::Dim),
+        ];
+        row(TargetKind::List, &list.title, cells)
+    });
+    Grid::new(&INDEX, rows.collect(), look.words)
+}
+
+fn column_cell(look: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
+    let time = value.as_str().filter(|_| labels::is_time(name));
+    match time.and_then(|time| time.parse::<jiff::Timestamp>().ok()) {
+        Some(time) => text_cell(
+            &time
+                .to_zoned(look.model.zone())
+                .strftime("%Y-%m-%d %H:%M")
+                .to_string(),
+        )
+        .with_sort_key(time.as_millisecond().unsigned_abs()),
+        None => value_cell(look, name, value),
+    }
+}
+
+fn value_cell(look: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
+    let shown = render::cell(name, value);
+    match value {
+        Value::String(time) if labels::is_time(name) => text_cell(&look.model.local_time(time)),
+        Value::String(_) if name == "state" => text_cell(look.translate(&shown.replace('_', " "))),
+        Value::Bool(_) => text_cell(look.translate(&shown)),
+        Value::Number(number) => {
+            // Maps floats to integers of the same order.
+            let bits = number.as_f64().unwrap_or_default().to_bits();
+            text_cell(&shown).with_sort_key(if bits >> 63 == 0 {
+                bits | (1 << 63)
+            } else {
+                !bits
+            })
+        }
+        _ if shown == "-" => text_cell(&shown).tone(Tone::Dim),
+        _ => text_cell(&shown),
+    }
+}
+
+/// A row's id, preceded by its name or first column if the id is opaque.
+pub fn name(model: &Model, id: &str) -> Option<String> {
+    let listing = model.resources.stack.last()?;
+    let (item, first) = (
+        listing.row(id)?,
+        listing.entry.table.as_ref()?.fields.first()?,
+    );
+    let field = if item["name"].is_string() {
+        "name"
+    } else {
+        first.as_str()
+    };
+    let name = item[field]
+        .as_str()
+        .filter(|name| !name.is_empty() && !labels::is_time(field))?;
+    (!listing.entry.key().iter().any(|key| key == field))
+        .then(|| format!("{} {id}", text::fit(name, NAME_WIDTH_MAX).trim_end()))
+}
+
+/// All fields of a row, its columns first.
+pub fn detail(look: &ViewContext<'_>, id: &str) -> Option<Vec<Line>> {
+    let listing = look.model.resources.stack.last()?;
+    let (item, table) = (listing.row(id)?, listing.entry.table.as_ref()?);
+    let mut lines = vec![heading(id)];
+    lines.extend(
+        listing
+            .entry
+            .alarm()
+            .into_iter()
+            .flat_map(|code| talks::alarm_lines(look, code, id)),
+    );
+    let noun = listing.entry.operation.name.strip_suffix(" list");
+    if let Some(kind) = noun.and_then(rows::linked_kind) {
+        lines.push(plain(look.translate("open its page")).of(kind, id));
+    }
+    let declared = table.properties.iter().map(|one| &one.name);
+    let order: Vec<&String> = table.fields.iter().chain(declared).collect();
+    describe(look, item, &order, &mut lines);
+    Some(lines)
+}
+
+/// The inspected response or row.
+pub fn document(look: &ViewContext<'_>) -> Vec<Line> {
+    let mut lines = Vec::new();
+    describe(look, &look.model.resources.document, &[], &mut lines);
+    if lines.len() >= LINES_MAX {
+        lines.push(plain(
+            look.translate("truncated: use the CLI for the full result"),
+        ));
+    } else if lines.is_empty() {
+        lines.push(plain(look.translate("none")));
+    }
+    lines
+}
+
+fn is_nested(value: &Value) -> bool {
+    match value {
+        Value::Object(fields) => !fields.is_empty(),
+        Value::Array(items) => items.iter().any(|item| item.is_object() || item.is_array()),
+        _ => false,
+    }
+}
+
+fn describe(look: &ViewContext<'_>, value: &Value, order: &[&String], lines: &mut Vec<Line>) {
+    match value {
+        _ if lines.len() >= LINES_MAX => {}
+        Value::Object(fields) => {
+            let mut fields: Vec<_> = fields
+                .iter()
+                .filter(|(name, _)| *name != "cursor")
+                .collect();
+            fields.sort_by_key(|(name, value)| {
+                (
+                    is_nested(value),
+                    order
+                        .iter()
+                        .position(|one| one == name)
+                        .unwrap_or(usize::MAX),
+                )
+            });
+            for (name, value) in fields {
+                if is_nested(value) {
+                    lines.push(heading(&labels::field(name, look.words)));
+                    describe(look, value, &[], lines);
+                } else {
+                    lines.extend(field_lines(look, name, value));
+                }
+            }
+        }
+        Value::Array(items) if is_nested(value) => {
+            for (index, item) in items.iter().enumerate() {
+                if index > 0 && item.is_object() && lines.len() < LINES_MAX {
+                    lines.push(plain(""));
+                }
+                describe(look, item, &[], lines);
+            }
+        }
+        Value::Array(items) => {
+            let cells: Vec<String> = items.iter().map(|item| render::cell("", item)).collect();
+            lines.extend(wrapped(&cells.join(" │ ")));
+        }
+        other => lines.extend(wrapped(&render::cell("", other))),
+    }
+}
+
+fn field_lines(look: &ViewContext<'_>, name: &str, value: &Value) -> Vec<Line> {
+    let (label, cell) = (
+        text_cell(&labels::field(name, look.words)).text,
+        value_cell(look, name, value),
+    );
+    if let Some((kind, id)) = rows::linked_kind(name).zip(value.as_str()) {
+        return vec![field(&label, cell).of(kind, id)];
+    }
+    if text::width(&cell.text) <= LINE_WIDTH {
+        return vec![field(&label, cell)];
+    }
+    let paragraphs = value.as_str().unwrap_or(&cell.text).lines();
+    let parts = paragraphs.flat_map(|line| text::wrap(&text::sanitise(line), LINE_WIDTH));
+    parts
+        .enumerate()
+        .map(|(index, part)| field(if index == 0 { &label } else { "" }, text_cell(&part)))
+        .collect()
+}
