@@ -14,8 +14,16 @@ let ringing = { text: '', notification: null };
 
 const permission = () => ('Notification' in window ? Notification.permission : 'denied');
 
-export const NotificationsButton = () => permission() === 'default' &&
-  Button(say('notifications_on'), () => Notification.requestPermission().then(redraw), { icon: 'bell' });
+/** Reading the permission blocks on the browser process, so a render uses this copy. */
+let isUndecided = permission() === 'default';
+
+function rereadPermission() {
+  isUndecided = permission() === 'default';
+  redraw();
+}
+
+export const NotificationsButton = () => isUndecided &&
+  Button(say('notifications_on'), () => Notification.requestPermission().then(rereadPermission), { icon: 'bell' });
 
 /** @param {Desk} desk */
 export const unreadMessages = ({ messages }) => messages.filter(({ at }) => at > (sessionStorage.getItem('seen') ?? ''));
