@@ -288,7 +288,7 @@ pub struct ConversationDraft {
 /// The default addressing of an e-mail reply.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ReplyDefaults {
-    /// The account's address.
+    /// The account's address or alias.
     pub from: String,
     /// The signature, rendered for the requester; may be empty.
     pub signature: String,

@@ -48,6 +48,12 @@ pub(super) const EMAIL: &[AccountKey] = &[
         },
     ).since(3)
     .display_with(|spec| words::list(&spec.email.aliases)),
+    AccountKey::flag(
+        "reply_from_alias",
+        "true",
+        "whether agents reply from the alias that the customer wrote to; the SMTP login must be allowed to send as it",
+        |spec| &mut spec.email.reply_from_alias,
+    ).since(3),
     AccountKey::text(
         "signature",
         "\"{agent}, Example Support\"",

@@ -9,7 +9,7 @@ use super::{
 use crate::crm::field::is_email;
 use crate::limits;
 use crate::ports::RowsRead;
-use crate::site::Site;
+use crate::site::{EmailSpec, Site};
 
 /// How the sender of an inbound message relates to a conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,6 +92,24 @@ pub fn addresses(rows: &dyn RowsRead, row: &ConversationRow) -> Vec<String> {
     all.sort();
     all.dedup();
     all
+}
+
+/// The `From` of agents' messages: with `reply_from_alias`, the alias that the first message was sent to.
+pub fn reply_address(rows: &dyn RowsRead, spec: &EmailSpec, row: &ConversationRow) -> String {
+    let id = MessageId {
+        conversation: row.id,
+        seq: 1,
+    };
+    let first = spec
+        .reply_from_alias
+        .then(|| read::message(rows, id))
+        .flatten();
+    let alias = first.and_then(|first| {
+        spec.aliases
+            .iter()
+            .find(|alias| first.content.envelope.is_addressed_to(alias))
+    });
+    alias.unwrap_or(&spec.address).clone()
 }
 
 /// The `To` of a reply, and the `Cc` that reply-all adds. Outside side threads, a reply always goes to the customer.

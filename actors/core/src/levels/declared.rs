@@ -103,6 +103,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("Inbound.acknowledge", 3),
     ("ConversationRow.survey_sent", 3),
     ("EmailSpec.aliases", 3),
+    ("EmailSpec.reply_from_alias", 3),
     ("EmailSpec.signature", 3),
     ("SmsEnvelope.to", 3),
     ("OptOut.sms_stops", 3),

@@ -44,6 +44,9 @@ pub struct EmailSpec {
     /// Further addresses that are delivered to this mailbox.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub aliases: Vec<String>,
+    /// Agents reply from the alias that the customer wrote to.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub reply_from_alias: bool,
     /// The signature of agents' messages, with `{agent}` for their name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub signature: Option<String>,

@@ -124,8 +124,10 @@ fn addressing(
     };
     let (spec, mut pending) = (&session.spec.email, Vec::new());
     let from = parse(&spec.address)?;
+    let alias = spec.aliases.iter().find(|alias| **alias == envelope.from);
+    let author = parse(alias.unwrap_or(&spec.address))?;
     let mut header =
-        lettre::Message::builder().from(Mailbox::new(spec.display_name.clone(), from.clone()));
+        lettre::Message::builder().from(Mailbox::new(spec.display_name.clone(), author));
     // An erased recipient has no address.
     for one in envelope.recipients().filter(|one| one.contains('@')) {
         let (parsed, failed) = (parse(one)?, &message.undelivered);

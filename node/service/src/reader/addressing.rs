@@ -32,7 +32,11 @@ impl Reader {
         let site = self.site().ok()?;
         let (to, cc) = participants::reply_recipients(self.rows(), &site, row, None);
         Some(api::ReplyDefaults {
-            from: site.accounts.get(&row.account)?.email.address.clone(),
+            from: participants::reply_address(
+                self.rows(),
+                &site.accounts.get(&row.account)?.email,
+                row,
+            ),
             signature: site.email_signature(&row.account, author),
             to: self.masked_addresses(to),
             cc: self.masked_addresses(cc),

@@ -31,7 +31,7 @@ impl State {
         }
         envelope.dedup();
         self.check_recipients(row, envelope)?;
-        envelope.from.clone_from(&spec.email.address);
+        envelope.from = participants::reply_address(rows, &spec.email, row);
         envelope.signature = site.email_signature(&row.account, author);
         envelope.is_side = !row.is_customer_in(envelope);
         let parent = match envelope.parent {

@@ -239,3 +239,18 @@ fn a_reply_answers_the_latest_mail_after_a_merge() {
     let sent = send(&mut world, id, MailEnvelope::default()).expect("sent");
     assert_eq!(sent.content.envelope.parent.map(|id| id.seq), Some(1));
 }
+
+#[test]
+fn a_reply_comes_from_the_alias_only_if_configured() {
+    let alias = "billing@shop.example";
+    for (is_enabled, expected) in [(false, HELP), (true, alias)] {
+        let (mut world, mut site) = (staffed(&[]), help_desk());
+        let account = site.accounts.get_mut(&AccountId::from(EMAIL));
+        let spec = &mut account.expect("configured").email;
+        (spec.aliases, spec.reply_from_alias) = (vec![alias.to_owned()], is_enabled);
+        configure(&mut world, site);
+        let id = receive(&mut world, mail(ANNA, &[alias], "my bill"));
+        let sent = send(&mut world, id, MailEnvelope::default()).expect("sent");
+        assert_eq!(sent.content.envelope.from, expected);
+    }
+}
