@@ -39,8 +39,8 @@ pub(super) enum Purpose {
     New,
     /// The cursor has passed it, and may have left it on the server for lack of room.
     Overflow,
-    /// It was waiting when the mailbox was connected, and gets no auto-reply.
-    Backlog,
+    /// It was waiting when the mailbox was connected, since this time, and gets no auto-reply.
+    Backlog(TimeMs),
     /// It is stored closed, with this date.
     History(TimeMs),
 }
@@ -152,6 +152,9 @@ fn classify(
         *message.content.envelope = MailEnvelope::default();
     }
     (message.queue, message.priority) = (verdict.queue, verdict.priority.unwrap_or(0));
+    if let Purpose::Backlog(at) = purpose {
+        message.content.notices.extend(arrival_notice(session, at));
+    }
     // A flagged reply to our own mail is a false positive.
     let is_spam = verdict
         .spam
@@ -171,6 +174,16 @@ fn classify(
     } else if email.origin == Origin::AutoReply {
         message.routing = InboundRouting::Store;
     }
+}
+
+fn arrival_notice(session: &Session, at: TimeMs) -> Option<String> {
+    let at = jiff::Timestamp::from_millisecond(i64::try_from(at.0).ok()?)
+        .ok()?
+        .to_zoned(session.context.zone());
+    let date = at.strftime("%Y-%m-%d %H:%M");
+    Some(format!(
+        "This e-mail arrived on {date}, before the mailbox was connected."
+    ))
 }
 
 fn is_own(session: &Session, message: &InboundMessage) -> bool {
@@ -223,7 +236,7 @@ async fn commit(
     let may_acknowledge = is_queued
         && email.origin == Origin::Person
         && novelty == ReplayStatus::New
-        && purpose != Purpose::Backlog
+        && !matches!(purpose, Purpose::Backlog(_))
         && !is_own(session, &message)
         && !is_recent_sender(session, &message);
     let is_atomic = context.has_level(3);

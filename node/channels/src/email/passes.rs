@@ -366,7 +366,7 @@ impl Passes {
         }
         let purpose = match kind {
             Kind::History => Purpose::History(at),
-            Kind::Backlog if !self.is_fresh(dates.earliest()) => Purpose::Backlog,
+            Kind::Backlog if !self.is_fresh(dates.earliest()) => Purpose::Backlog(at),
             Kind::Backlog => Purpose::New,
             Kind::Overflow => Purpose::Overflow,
         };

@@ -54,7 +54,8 @@ fn old_mail_becomes_history_across_a_failover() {
         import_when(&cluster, |one| one["state"] == "done")["skipped"],
         OLD_MAILS / 2 + 1
     );
-    received(&cluster, "recent");
+    let notices = received(&cluster, "recent")["notices"].to_string();
+    assert!(notices.contains("arrived on"), "{notices}");
     assert_eq!(messages(&cluster).len(), 1);
 
     configure(
