@@ -35,6 +35,7 @@ mod screen;
 mod site;
 mod town;
 mod traffic;
+mod visitor;
 mod voice;
 
 use std::ffi::OsString;

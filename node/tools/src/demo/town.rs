@@ -34,6 +34,9 @@ const BUSY: u32 = 6;
 /// Range in milliseconds of the pause between two calls.
 const PAUSE: Range<u64> = 10_000..50_000;
 
+/// The sample site's number for voicemail.
+const VOICEMAIL: &str = "4099";
+
 /// The people of a town.
 #[derive(Debug)]
 pub(super) struct SimulatedPstn {
@@ -80,6 +83,7 @@ impl SimulatedPstn {
         for place in 0..CALLERS {
             talks.spawn(Arc::clone(&town).call(phone.clone(), place));
         }
+        talks.spawn(Arc::clone(&town).leave_voicemail_and_abandon(phone.clone()));
         let most = usize::from(CALLERS) + CALLED_MAX;
         loop {
             tokio::select! {
@@ -107,6 +111,19 @@ impl SimulatedPstn {
                 line.dial(company, random_duration(PATIENCE)).await;
             }
             sleep(random_duration(PAUSE)).await;
+        }
+    }
+
+    /// Gives the supervisor's voicemail and abandoned lists an entry each.
+    async fn leave_voicemail_and_abandon(self: Arc<Self>, phone: Phone) {
+        sleep(FIRST_CALL).await;
+        let abandon = self.queues.first().map(|queue| (queue.as_str(), 500));
+        for (index, (to, ms)) in [(VOICEMAIL, 20_000)].into_iter().chain(abandon).enumerate() {
+            if let Ok(mut line) =
+                Line::from_phone(&phone, self.spec(format!("+49302312525{index}"))).await
+            {
+                line.dial(to, Duration::from_millis(ms)).await;
+            }
         }
     }
 

@@ -75,6 +75,7 @@ impl Traffic {
         servers: &[SocketAddr],
         apis: Vec<DemoClient>,
     ) -> Self {
+        let urls = apis.iter().map(DemoClient::url).collect();
         let company = Arc::new(Company::generate());
         let town = SimulatedPstn::for_site(site, &company, servers);
         let clerk = town.as_ref().map(|_| DemoDesk::new(apis, company));
@@ -89,6 +90,9 @@ impl Traffic {
                 Role::Caller(..) => None,
             });
             lines.spawn(super::chat::run(clerk.clone(), agents.collect()));
+        }
+        if site.is_sample() {
+            lines.spawn(super::visitor::run(urls));
         }
         for (at, (extension, role)) in cast.into_iter().enumerate() {
             let Some(spec) = spec(at, &extension, site, phones, servers) else {
