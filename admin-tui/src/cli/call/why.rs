@@ -65,6 +65,9 @@ fn of_live(call: &Value) -> String {
 }
 
 fn of_ended(record: &Value) -> String {
+    if record["call_data"]["synthetic"] == "true" {
+        return "synthetic calls have no routing decisions".to_owned();
+    }
     let segments: &[Value] = record["segments"].as_array().map_or(&[], Vec::as_slice);
     if record["agent"].is_string() || rang_in_queue(segments) {
         return "agents were offered the call, but the routing decision is outside your token's scope".to_owned();

@@ -1,4 +1,4 @@
-//! The gauges of every node, in two columns.
+//! The gauges of every node, in two columns if there is room.
 
 use ratatui::layout::Rect;
 
@@ -20,10 +20,17 @@ pub fn node_gauges(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) 
         return;
     }
     let texts = usize::from(NODE_WIDTH) + 2 * NAME_WIDTH + READING_WIDTHS.iter().sum::<usize>();
-    let width = usize::from(area.width).saturating_sub(texts) / 2;
+    let (columns, width) = match usize::from(area.width).checked_sub(texts) {
+        Some(spare) => (2, spare / 2),
+        None => (
+            1,
+            usize::from(area.width.saturating_sub(NODE_WIDTH))
+                .saturating_sub(NAME_WIDTH + READING_WIDTHS[0]),
+        ),
+    };
     for (top, node) in (0..area.height).step_by(lines).zip(nodes) {
         canvas.put(area, (1, top), &text::sanitise(&node.id), theme.strong());
-        for (y, pair) in (top..).zip(gauges(look, node).chunks(2).take(lines)) {
+        for (y, pair) in (top..).zip(gauges(look, node).chunks(columns).take(lines)) {
             let mut x = NODE_WIDTH;
             for (gauge, reading) in pair.iter().zip(READING_WIDTHS) {
                 let filled =

@@ -82,14 +82,6 @@ impl Gauge {
 /// A node's gauges. The last one is the first to go on a small screen.
 pub fn gauges(look: &ViewContext<'_>, node: &Node) -> [Gauge; 7] {
     let usage = &node.usage;
-    let gib = |bytes: u64| bytes as f64 / f64::from(1_u32 << 30);
-    let space = |used: Option<u64>, total: Option<u64>| {
-        let (used, total) = used.zip(total)?;
-        Some((
-            used.saturating_mul(1_000).checked_div(total)?,
-            format!("{:.1}/{:.1} GiB", gib(used), gib(total)),
-        ))
-    };
     let latency = |us: Option<u64>, full_ms: u64| {
         us.map(|us| (us / full_ms, format!("{:.1} ms", us as f64 / 1_000.0)))
     };
@@ -149,6 +141,14 @@ pub fn gauges(look: &ViewContext<'_>, node: &Node) -> [Gauge; 7] {
             text: text.unwrap_or_else(|| look.translate("unknown").to_owned()),
         }
     })
+}
+
+/// The share in use, and its reading.
+fn space(used: Option<u64>, total: Option<u64>) -> Option<(u64, String)> {
+    let share = used?.saturating_mul(1_000).checked_div(total?)?;
+    let [used, total] = [used?, total?].map(|bytes| bytes as f64 / f64::from(1_u32 << 30));
+    let decimals = usize::from(total < 100.0);
+    Some((share, format!("{used:.decimals$}/{total:.decimals$} GiB")))
 }
 
 /// The tone of a node's state.

@@ -55,7 +55,7 @@ impl Report<'_> {
                     id.as_str(),
                 )
         });
-        let agents = agents.map(|(id, counts)| (Cell::new(id), counts));
+        let agents = agents.map(|(id, counts)| (self.agent_label(id.as_str()), counts));
         let note = t(
             "Finished calls only. A contact is a person who reached an agent or the campaign's flow. Conversions follow the campaign's conversion setting. Agent time excludes idle time.",
             "仅含已结束的通话。有效接通指客户与坐席或活动流程接通；成交按活动的 conversion 设置统计；坐席工时不含空闲时间。",
