@@ -99,7 +99,12 @@ fn day_chart(canvas: &mut Canvas<'_>, area: Rect, chart: &DayChart) {
         };
         canvas.put(area, (0, y), &format!("{label:>6}│"), dim);
     }
-    let (width, mut previous) = (area.width - AXIS, None);
+    // Bars of unequal width would misrepresent their intervals.
+    let room = area.width - AXIS;
+    let count = u16::try_from(chart.bars.len())
+        .unwrap_or(room)
+        .clamp(1, room);
+    let (width, mut previous) = (room - room % count, None);
     for x in 0..width {
         let index = usize::from(x) * chart.bars.len() / usize::from(width);
         let Some(bar) = chart.bars.get(index) else {
