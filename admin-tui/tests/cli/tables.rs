@@ -67,7 +67,7 @@ fn an_audit_trail_that_is_cut_says_so() {
     let node = TinyNode::start(&[("GET /v1/audit?last=100", 200, newest)]);
     let cut = node.run(&["audit"]);
     assert_eq!(code(&cut), 0, "{}", stderr(&cut));
-    let told = "showing the latest 100; use --last N for more\n";
+    let told = "showing the latest 100; use --limit N for more\n";
     assert_eq!(stderr(&cut), told);
     let asked_for = node.run(&["audit", "--last", "100"]);
     assert_eq!(stderr(&asked_for), "");
