@@ -12,9 +12,13 @@ const WRAP_MIN: usize = 25;
 /// Fields that are never hidden: they identify the row, or are shown only once.
 const ESSENTIAL: [&str; 6] = ["id", "password", "secret", "pin", "link", "url"];
 /// Fields that are hidden last.
-const MAJOR: [&str; 5] = ["state", "disposition", "what", "from", "to"];
+const MAJOR: [&str; 6] = ["sl_permille", "state", "disposition", "what", "from", "to"];
 /// Fields that are hidden first.
-const MINOR: [&str; 8] = [
+const MINOR: [&str; 12] = [
+    "to_at",
+    "sl_formula",
+    "node_lost",
+    "tenant",
     "cursor",
     "node",
     "direction",
@@ -45,6 +49,8 @@ pub fn list(fields: &[&str], rows: &[Vec<String>], aligns: &[Align], space: usiz
         .enumerate()
         .map(|(column, field)| {
             let rank = match *field {
+                // A period that all rows share.
+                "from_at" if cells(column).skip(2).all(|cell| cell == rows[1][column]) => 3,
                 _ if column == 0 || ESSENTIAL.contains(field) => 0,
                 _ if cells(column).skip(1).all(|cell| cell == "-") => 4,
                 "call" if !fields.contains(&"id") => 0,

@@ -60,7 +60,16 @@ pub(crate) fn run(
                 for object in found.objects {
                     let mut values = json!(object.values);
                     if session.output != Output::Json {
-                        values = setting_text(&values).into();
+                        // Nested tables, such as a flow's steps, are left to `show`.
+                        let simple = object
+                            .values
+                            .iter()
+                            .map(|(key, value)| format!("{key}={}", setting_text(value)));
+                        values = simple
+                            .filter(|text| !text.contains("{\""))
+                            .collect::<Vec<_>>()
+                            .join("; ")
+                            .into();
                     }
                     rows.push(json!({ "name": object.name, "section": listed, "values": values }));
                 }

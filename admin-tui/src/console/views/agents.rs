@@ -11,6 +11,7 @@ use crate::console::grid::{
     priority_column, right, row, text_cell,
 };
 use crate::console::target::{Target, TargetKind};
+use crate::console::words::english;
 use crate::{limits, text};
 
 /// Columns of the agents who need a look.
@@ -22,15 +23,26 @@ pub static NOTICES: [Column; 4] = [
 ];
 
 /// Columns of the list.
-pub static COLUMNS: [Column; 8] = [
+pub static COLUMNS: [Column; 7] = [
     left("AGENT", 14),
     left("STATE", 9),
     right("TIME", 5),
     priority_column("DETAILS", 12),
-    left("TEAM", 4),
     left("EXT", 4),
     right("CALLS", 5),
     left("QUEUES", 8),
+];
+
+/// The same on a site with teams, where membership matters more than the extension.
+static TEAM_COLUMNS: [Column; 8] = [
+    COLUMNS[0],
+    COLUMNS[1],
+    COLUMNS[2],
+    COLUMNS[3],
+    left(english("TEAM"), 8),
+    left("QUEUES", 14),
+    COLUMNS[4],
+    COLUMNS[5],
 ];
 
 /// An agent's state, abbreviated for the overview's narrow column.
@@ -115,21 +127,26 @@ fn with_party(look: &ViewContext<'_>, agent: &BoardAgent, reason: &str) -> Strin
 pub fn grid(look: &ViewContext<'_>) -> Grid {
     let mut agents: Vec<&Agent> = look.model.agents.iter().collect();
     agents.sort_by_cached_key(|agent| (agent.state == "signed_out", text::natural_key(&agent.id)));
+    let has_teams = agents.iter().any(|agent| agent.team.is_some());
     let rows = agents.into_iter().map(|agent| {
         let queues = agent.queues.join(" ");
-        let cells = vec![
+        let mut cells = vec![
             text_cell(&agent_label(agent.name.as_deref(), &agent.id)),
             text_cell(&look.agent_state(agent)).tone(agent_tone(&agent.state)),
             duration_cell(look.since(&agent.since_at)),
             remark(look, agent),
-            optional_text_cell(agent.team.as_deref()),
             optional_text_cell(agent.extension.as_deref()),
             number_cell(agent.calls),
             optional_text_cell(Some(queues.as_str()).filter(|queues| !queues.is_empty())),
         ];
+        if has_teams {
+            cells[4..].rotate_right(1);
+            cells.insert(4, optional_text_cell(agent.team.as_deref()));
+        }
         row(TargetKind::Agent, &agent.id, cells)
     });
-    Grid::new(&COLUMNS, rows.collect(), look.words)
+    let columns: &'static [Column] = if has_teams { &TEAM_COLUMNS } else { &COLUMNS };
+    Grid::new(columns, rows.collect(), look.words)
 }
 
 /// The caller whom the agent talks to, and the reason of a pause. What follows after the call is shown as
