@@ -49,6 +49,13 @@ impl Mirrors {
         if let Some((_, query)) = ask.path.split_once('?') {
             path.extend(["&", query]);
         }
+        // On a slow link or a busy node, a whole list would never arrive within the failover timeout. The board
+        // keeps that timeout, and detects a failed node.
+        let client = match mirror.is_current || ask.topic == Topic::Board {
+            true => client.clone(),
+            false => client.clone().with_read_timeout(limits::LONG_TIMEOUT),
+        };
+        mirror.is_current = false;
         match client.get(&path) {
             // An agent's token, or a node of the previous release.
             Err(Failure::Answered {
@@ -67,6 +74,8 @@ impl Mirrors {
 #[derive(Default)]
 struct Mirror {
     cursor: String,
+    /// The last request succeeded, so the next response should be small.
+    is_current: bool,
     refused_at: Option<Instant>,
     queues: BTreeMap<String, BoardQueue>,
     agents: BTreeMap<String, Agent>,
@@ -78,7 +87,7 @@ impl Mirror {
         if changes.is_full {
             *self = Self::default();
         }
-        self.cursor = changes.cursor;
+        (self.cursor, self.is_current) = (changes.cursor, true);
         for row in &changes.removed {
             self.queues.remove(&row.id);
             self.agents.remove(&row.id);
