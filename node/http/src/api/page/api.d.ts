@@ -715,6 +715,7 @@ export type QualityContext = {
 };
 
 export type QualityScores = {
+  agent_name: string | null;
   critical_errors: number;
   name: string;
   passed_permille: number | null;
