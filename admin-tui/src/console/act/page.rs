@@ -9,7 +9,7 @@ use crate::console::form::Form;
 use crate::console::form::job::{Job, Outcome};
 use crate::console::keys::{ConsoleKeyAction, find_binding};
 use crate::console::page::Page;
-use crate::console::page::history::Stage;
+use crate::console::page::history::HistoryPhase;
 use crate::console::page::import::{self, ImportPage};
 use crate::console::target::{Target, TargetKind};
 use crate::error::{self, Failure};
@@ -95,7 +95,7 @@ impl App {
             .any(|((_, key), _)| *key == code);
         match (find_binding(code, None).map(|binding| binding.act), page) {
             (Some(ConsoleKeyAction::Go(step)), Page::History(history))
-                if history.stage == Stage::Versions =>
+                if history.phase == HistoryPhase::Versions =>
             {
                 return history
                     .step(step, self.drawn.page / 2)
@@ -110,7 +110,7 @@ impl App {
             (Some(ConsoleKeyAction::Language), _) => self.languages.cycle(),
             (Some(ConsoleKeyAction::Quit), Page::History(_)) => return vec![Effect::Quit],
             (Some(ConsoleKeyAction::Show(view)), Page::History(history))
-                if history.stage == Stage::Versions =>
+                if history.phase == HistoryPhase::Versions =>
             {
                 self.show_view(view)
             }
@@ -118,17 +118,17 @@ impl App {
             (_, Page::History(history)) => {
                 self.help_scroll = 0;
                 match (code, history.rollback()) {
-                    (KeyCode::Enter, _) => history.stage = Stage::Diff,
+                    (KeyCode::Enter, _) => history.phase = HistoryPhase::Diff,
                     (KeyCode::Char('r'), Some((version, base))) => {
-                        history.stage = Stage::Previewing;
+                        history.phase = HistoryPhase::Previewing;
                         return vec![Effect::Form(Job::PreviewRollback(version, base))];
                     }
                     (KeyCode::Char('y'), Some((version, base))) => {
-                        history.stage = Stage::RollingBack;
+                        history.phase = HistoryPhase::RollingBack;
                         return vec![Effect::Form(Job::Rollback(version, base))];
                     }
-                    _ if history.stage == Stage::Versions => self.mode = Mode::Browse,
-                    _ => history.stage = Stage::Versions,
+                    _ if history.phase == HistoryPhase::Versions => self.mode = Mode::Browse,
+                    _ => history.phase = HistoryPhase::Versions,
                 }
             }
             (_, Page::Import(import)) => {
@@ -154,10 +154,10 @@ impl App {
         match (outcome, page) {
             (Ok(Outcome::History(older)), Page::History(history)) => history.extend(older),
             (Ok(Outcome::RollbackPreview(version, diff)), Page::History(history))
-                if history.stage == Stage::Previewing
+                if history.phase == HistoryPhase::Previewing
                     && history.rollback().is_some_and(|wanted| wanted.0 == version) =>
             {
-                history.stage = Stage::Confirm(diff);
+                history.phase = HistoryPhase::Confirm(diff);
             }
             // The list may be stale, so it is closed.
             (Err(failure), Page::History(_)) => {

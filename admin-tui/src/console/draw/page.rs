@@ -7,7 +7,7 @@ use crate::console::app::App;
 use crate::console::grid::Tone;
 use crate::console::mouse::ClickAction;
 use crate::console::page::Page;
-use crate::console::page::history::{HistoryPage, Stage};
+use crate::console::page::history::{HistoryPage, HistoryPhase};
 use crate::console::words::english;
 use crate::text;
 
@@ -17,7 +17,7 @@ pub fn page(canvas: &mut Canvas<'_>, mut area: Rect, app: &App, page: &Page) -> 
     let (title, paragraphs) = match page {
         Page::Import(import) => (import.title(), import.lines(words, width)),
         Page::History(history) => {
-            if history.stage == Stage::Versions {
+            if history.phase == HistoryPhase::Versions {
                 area = below(area, versions(canvas, area, app, history) + 1);
             }
             (diff_title(app, history), history.lines(words))
@@ -57,7 +57,7 @@ pub fn page(canvas: &mut Canvas<'_>, mut area: Rect, app: &App, page: &Page) -> 
 
 fn diff_title(app: &App, history: &HistoryPage) -> String {
     let words = app.translations();
-    if let (Stage::Confirm(_), Some((version, _))) = (&history.stage, history.rollback()) {
+    if let (HistoryPhase::Confirm(_), Some((version, _))) = (&history.phase, history.rollback()) {
         return words.format(
             "Roll back to version {n}? This changes:",
             &[("n", &version.to_string())],

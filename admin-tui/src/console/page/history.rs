@@ -10,7 +10,7 @@ use crate::console::words::{Translations, english};
 
 /// What the page shows.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub enum Stage {
+pub enum HistoryPhase {
     /// The versions, and the start of a diff.
     #[default]
     Versions,
@@ -32,7 +32,7 @@ pub struct HistoryPage {
     /// Index of the selected one.
     pub selected: usize,
     /// What is shown.
-    pub stage: Stage,
+    pub phase: HistoryPhase,
     /// True while older versions load.
     pub is_loading: bool,
 }
@@ -66,11 +66,11 @@ impl HistoryPage {
     /// The diff that is shown.
     pub fn lines(&self, words: &Translations) -> Vec<(String, Tone)> {
         let note = |text: &str| vec![(words.translate(text).to_owned(), Tone::Dim)];
-        let diff = match (&self.stage, self.versions.get(self.selected)) {
-            (Stage::RollingBack, _) => return note(english("saving…")),
-            (Stage::Previewing, _) | (_, None) => return note(english("loading…")),
-            (Stage::Confirm(diff), _) => diff,
-            (Stage::Versions | Stage::Diff, Some(version)) => &version.diff,
+        let diff = match (&self.phase, self.versions.get(self.selected)) {
+            (HistoryPhase::RollingBack, _) => return note(english("saving…")),
+            (HistoryPhase::Previewing, _) | (_, None) => return note(english("loading…")),
+            (HistoryPhase::Confirm(diff), _) => diff,
+            (HistoryPhase::Versions | HistoryPhase::Diff, Some(version)) => &version.diff,
         };
         let tone = |line: &str| match line.chars().next() {
             Some('+') => Tone::Good,
@@ -88,14 +88,14 @@ impl HistoryPage {
     }
 
     pub(super) fn keys(&self, is_read_only: bool) -> Vec<PageKey> {
-        let mut keys = match self.stage {
-            Stage::RollingBack => return Vec::new(),
-            Stage::Previewing => return vec![(ESC, english("cancel"))],
-            Stage::Confirm(_) => {
+        let mut keys = match self.phase {
+            HistoryPhase::RollingBack => return Vec::new(),
+            HistoryPhase::Previewing => return vec![(ESC, english("cancel"))],
+            HistoryPhase::Confirm(_) => {
                 return vec![(YES, english("roll back")), (ESC, english("cancel"))];
             }
-            Stage::Versions => vec![(("Enter", KeyCode::Enter), english("full diff"))],
-            Stage::Diff => Vec::new(),
+            HistoryPhase::Versions => vec![(("Enter", KeyCode::Enter), english("full diff"))],
+            HistoryPhase::Diff => Vec::new(),
         };
         if !is_read_only && self.rollback().is_some() {
             keys.push((("r", KeyCode::Char('r')), english("roll back")));
