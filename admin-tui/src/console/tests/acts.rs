@@ -97,7 +97,7 @@ fn acts_on_people() -> Vec<(&'static str, Action, Option<Action>)> {
         ("3↓n", seen, None),
         ("3↓p\n", paused("agent002", "午餐"), Some(ready.clone())),
         ("3↓ptrain\n", paused("agent002", "training"), Some(ready)),
-        ("3↓↓r", ready_011, Some(paused("agent011", "午餐"))),
+        ("3↓↓↓r", ready_011, Some(paused("agent011", "午餐"))),
         ("3↓i", sign_in(None), Some(out.clone())),
         ("3↓oy", out, Some(sign_in(Some(own("1002"))))),
         ("3xy", ended.clone(), None),
@@ -633,7 +633,7 @@ fn wheel_moves_in_the_list_below_it() {
     desk.screen(SIZE);
     desk.mouse(MouseEventKind::ScrollDown, 5, 6);
     let selected = desk.app.selected(desk.now).map(|target| target.id);
-    assert_eq!(selected.as_deref(), Some("agent004"));
+    assert_eq!(selected.as_deref(), Some("agent011"));
 }
 
 #[test]
