@@ -666,6 +666,10 @@ shapes! {
         csv ["cursor" "at" "type" "entity" "fields"];
     /// A version of the site.
     SITE_VERSION: ["VERSION" "version", "APPLIED" "applied_at", "CURRENT" "current",
+        "HASH" "hash", "AUTHOR" "author"],
+        csv ["version" "applied_at" "hash" "current" "author" "operation"];
+    /// The same on a terminal.
+    SITE_VERSION_CHANGE: ["VERSION" "version", "APPLIED" "applied_at", "CURRENT" "current",
         "AUTHOR" "author", "CHANGE" "change"],
         csv ["version" "applied_at" "hash" "current" "author" "operation"];
     /// A new site file.

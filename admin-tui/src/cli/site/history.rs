@@ -1,5 +1,7 @@
 //! `strowger site history`: configuration versions with their authors and diffs.
 
+use std::io::{self, IsTerminal};
+
 use serde_json::Value;
 use strowger_api::{SiteVersion, ops};
 
@@ -28,7 +30,8 @@ pub(super) fn run(session: &Session, args: &HistoryArgs) -> Result<Exit, Failure
     }
     let request =
         ops::site_history().params(&[("before", args.before.map(|version| version.to_string()))]);
-    if session.output != Output::Table {
+    // Scripts parse the piped table, which has all versions and their hashes.
+    if session.output != Output::Table || !io::stdout().is_terminal() {
         return session.list(request, &shape::SITE_VERSION);
     }
     let mut versions: Vec<Value> = session
@@ -45,7 +48,7 @@ pub(super) fn run(session: &Session, args: &HistoryArgs) -> Result<Exit, Failure
     session.localise(&shape::SITE_VERSION, &mut versions);
     session.print(&render::list(
         session.output,
-        &shape::SITE_VERSION,
+        &shape::SITE_VERSION_CHANGE,
         &versions,
     ))?;
     if let Some(oldest @ 2..) = versions
