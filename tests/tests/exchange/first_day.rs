@@ -498,7 +498,7 @@ fn callers_wait_while_everybody_talks(cluster: &Cluster, callers: &Callers) {
         // The selected row and one that needs somebody have marks.
         let row = line.trim_start_matches(['▸', '!', ' ']);
         let words: Vec<&str> = row.split_whitespace().collect();
-        words.starts_with(&["repairs", "2"]) && line.contains("SL-C 100%")
+        words.starts_with(&["repairs", "2"]) && words.get(6) == Some(&"100%")
     };
     let shown = console.wait(SOON, |text| text.lines().any(is_shown));
     assert!(shown.is_some(), "{}", console.text());
