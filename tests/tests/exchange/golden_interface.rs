@@ -118,13 +118,10 @@ fn verbs_are_named_as_promised() {
         ("token", &["create", "list", "revoke"]),
     ];
     for (noun, actions) in verbs {
-        let (code, out, err) = run(strowger().args([noun, "--help"]));
-        assert_eq!(code, 0, "strowger {noun}: {err}");
+        // Older spellings are hidden from the noun's help.
         for action in *actions {
-            assert!(
-                out.contains(action),
-                "strowger {noun} {action} is not in its help:\n{out}"
-            );
+            let (code, _, err) = run(strowger().args([noun, action, "--help"]));
+            assert_eq!(code, 0, "strowger {noun} {action}: {err}");
         }
     }
     for verb in ["figures", "events", "console", "audit"] {

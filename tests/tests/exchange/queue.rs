@@ -319,17 +319,16 @@ fn a_crowd_is_served_in_order_and_counted_once() {
         .sum();
     assert_eq!(by_agents, 50, "each answer is one agent's: {agents:#?}");
     let permille = figures["sl_permille"].as_u64().unwrap_or(0);
-    let level = if permille == 1_000 {
-        "SL-C 100%".to_owned()
-    } else {
-        format!("SL-C {}.{}%", permille / 10, permille % 10)
-    };
+    let level = format!(" {}%", permille / 10);
 
     let mut command = cluster.client();
     command.args(["console", "--language", "en"]);
     let mut console = Terminal::start(&command, 24, 80);
     console.send("2");
-    let shown = console.wait(SOON, |text| text.contains(&level));
+    let is_row = |line: &str| line.starts_with('▸') && line.contains(&level);
+    let shown = console.wait(SOON, |text| {
+        text.contains("2 Queues") && text.lines().any(is_row)
+    });
     assert!(shown.is_some(), "{level}:\n{}", console.text());
     // Opened, the queue has its callers, agents and, at the end, its figures.
     console.send("\r");
