@@ -39,6 +39,7 @@ done
 put 644 usr/lib/systemd/system packaging/system/*
 put 755 usr/lib/strowger packaging/shell/complete packaging/deb/prepare packaging/sql/strowger-sql
 put 755 usr/lib/strowger packaging/certbot-deploy-hook
+put 644 usr/share/strowger/bird packaging/bird/*
 put 644 usr/share/bash-completion/completions packaging/shell/strowger.bash
 put 644 usr/share/zsh/vendor-completions packaging/shell/_strowger
 put 644 usr/share/fish/vendor_completions.d packaging/shell/strowger.fish
@@ -85,7 +86,7 @@ Maintainer: $maintainer
 Installed-Size: $(du -sk --exclude=DEBIAN "$tree" | cut -f1)
 Depends: ${libraries#shlibs:Depends=}, passwd
 Recommends: nftables, systemd, systemd-timesyncd | time-daemon
-Suggests: espeak-ng, libspandsp2 | libspandsp2t64, ghostscript, bash-completion, python3, python3-psycopg, python3-pymysql
+Suggests: bird2, espeak-ng, libspandsp2 | libspandsp2t64, ghostscript, bash-completion, python3, python3-psycopg, python3-pymysql
 Section: comm
 Priority: optional
 Description: fault-tolerant PBX and contact-centre switch
