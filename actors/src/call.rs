@@ -233,6 +233,7 @@ impl CallState {
                 self.callee_ready_at = Some(Instant::now());
                 self.outbox.push(Observation::Amd { leg, result });
             }
+            LegEvent::DialogLost => self.outbox.push(Observation::DialogLost { leg }),
             LegEvent::PlaybackStarted => self.report_abandon_message(leg),
             LegEvent::Bot(prompt, report) => self.outbox.push(Observation::Bot {
                 leg,

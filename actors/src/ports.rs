@@ -41,6 +41,8 @@ pub enum LegEvent {
         /// tried.
         other_than: Option<SocketAddr>,
     },
+    /// The dialog did not survive a failover, and the phone is redialled. `Answered` or `Ended` follows.
+    DialogLost,
     /// Answering-machine detection has a result.
     Amd(strowger_core::amd::AmdResult),
     /// The carrier has responded to an automatic call.

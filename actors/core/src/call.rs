@@ -347,6 +347,9 @@ pub struct LegRow {
     /// The recording policy of the route or ring group that led to it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
+    /// The end of the grace period, from the loss of its dialog until its phone answers a new one.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub recovery_until: Option<TimeMs>,
 }
 
 /// Further state of an emergency call.
@@ -396,6 +399,7 @@ impl LegRow {
             external: None,
             record: None,
             is_unsent: false,
+            recovery_until: None,
         }
     }
 

@@ -50,6 +50,8 @@ impl CallState {
             let row = row.filter(|row| row.transfers.iter().all(|one| one.leg != gone));
             // After a timeout, `apply` decides between a requeue, failure treatment and a BYE.
             let row = row.filter(|_| cause != Cause::SILENCE);
+            let row =
+                row.filter(|row| row.leg(gone).is_none_or(|leg| leg.recovery_until.is_none()));
             let row = row.filter(|row| state.survey_after(row, gone, cause).is_none());
             // The far end may have connected the other party with the one in its other call.
             let row = row.filter(|row| !state.is_in_other_call(row, gone));

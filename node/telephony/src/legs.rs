@@ -22,6 +22,7 @@ mod play;
 mod prewarm;
 mod reconnect;
 mod record;
+mod recovery;
 mod redirect;
 mod refer;
 mod renegotiation;
@@ -188,6 +189,7 @@ pub(super) struct LegEntry {
     /// The far end has answered an OPTIONS as if it did not know the call.
     denies: bool,
     roaming: roaming::Roaming,
+    recovery: Option<recovery::Recovery>,
 }
 
 impl LegTable {
@@ -336,6 +338,7 @@ impl LegEntry {
             questioned: None,
             denies: false,
             roaming: roaming::Roaming::default(),
+            recovery: None,
         }
     }
 
@@ -466,6 +469,16 @@ pub(super) fn report_event(shared: &Shared, leg: LegId, event: LegEvent) {
     let Some(entry) = legs.get_mut(&leg) else {
         return;
     };
+    entry
+        .recovery
+        .take_if(|_| matches!(event, LegEvent::Answered(_)));
+    if entry
+        .recovery
+        .as_mut()
+        .is_some_and(|recovery| recovery.absorbs(&event))
+    {
+        return;
+    }
     let event = match event {
         LegEvent::Ended { cause, .. } if entry.ended => {
             debug!(%leg, ?cause, "leg already ended");
@@ -690,6 +703,10 @@ impl Legs for NodeLegs {
     }
 
     fn answer(&self, leg: LegId) {
+        if self.shared.legs.with_entry(leg, |entry| entry.incoming) == Some(false) {
+            // A caller's leg that was recovered by a redial.
+            return self.send_ack(leg);
+        }
         connected_party::update_identity(&self.shared, leg);
         connected_party::set_conference_focus(&self.shared, leg);
         let answer = self.shared.legs.with_entry(leg, |entry| {
@@ -747,6 +764,9 @@ impl Legs for NodeLegs {
     }
 
     fn end(&self, leg: LegId, cause: Cause) {
+        self.shared
+            .legs
+            .with_entry(leg, |entry| entry.recovery = None);
         if cause == Cause::UNHEARD {
             self.shared
                 .strangers

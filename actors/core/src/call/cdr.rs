@@ -207,8 +207,11 @@ impl CdrRow {
         let talk_ms = before().map(|talk| talk.talk_ms).sum::<u64>() + last.talk_ms;
         let mut queued = before().rev().filter(|talk| talk.queue.is_some());
         let earlier = queued.next().or_else(|| before().next());
+        let is_rescue = call.visit.as_ref().is_some_and(|visit| visit.is_rescue);
         let talk = match earlier {
-            Some(talk) if last.queue.is_none() => talk.clone(),
+            Some(talk) if last.queue.is_none() || is_rescue && last.answered_at.is_none() => {
+                talk.clone()
+            }
             _ => last,
         };
         // A customer who is called back becomes the caller with the answer.

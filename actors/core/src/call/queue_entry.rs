@@ -70,6 +70,9 @@ pub struct QueueEntry {
     /// others of their priority.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub put_back: i64,
+    /// The caller lost an agent in a failover. The queue's statistics do not count this entry.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_rescue: bool,
 }
 
 impl QueueEntry {
@@ -92,6 +95,7 @@ impl QueueEntry {
             expected_ms: None,
             forwarded_by: Vec::new(),
             put_back: 0,
+            is_rescue: false,
         }
     }
 

@@ -278,6 +278,8 @@ fn leg_step(
         (DesiredLegState::Alert, LegPhase::Proposed) if leg.is_confirming() => {
             Some(Effect::Confirm(leg.id))
         }
+        // The new dialog is not committed yet.
+        (_, LegPhase::Proposed) if leg.is_recovering() => None,
         (DesiredLegState::Answer, LegPhase::Proposed) if leg.seen == ObservedLegState::Answered => {
             Some(if incoming {
                 Effect::Answer(leg.id)

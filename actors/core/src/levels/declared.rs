@@ -40,6 +40,8 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("CampaignSpec.pop", 3),
     ("CampaignSpec.redial", 3),
     ("LegRow.is_unsent", 3),
+    ("LegRow.recovery_until", 3),
+    ("Visit.is_rescue", 3),
     ("CampaignSpec.weight", 3),
     ("RecordsSpec.attempts_per_week", 3),
     ("CallRow.auto_dial", 3),
@@ -487,7 +489,7 @@ variants! {
         1: LegAnswered LegEnded LegHeld Confirmed KeyPressed LegSilent Introduced Referred Dialled
            PinTyped MenuAnswered DigitsTyped SoundKept LegMedia LegHeard SoundMissing;
         2: Amd Bot;
-        3: Admitted Carrier NewPin HungUpDuring ModeratorPinTyped AbandonMessageStarted;
+        3: Admitted Carrier NewPin HungUpDuring ModeratorPinTyped AbandonMessageStarted DialogLost;
     }
     crate::state::command::RecordingChange as RecordingChange { 1: Review Hold Remove; }
     crate::state::command::Rejection as Refusal {

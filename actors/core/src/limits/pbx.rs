@@ -53,3 +53,7 @@ pub const DIRECT_DIAL_TIMEOUT_MS: u64 = 3_000;
 
 /// Letters that dial-by-name needs for a prefix match. Fewer would list most of the directory.
 pub const DIRECTORY_LETTERS: usize = 3;
+
+/// How long a party waits on hold for a phone that lost its dialog in a failover, ms. A softphone needs up to 5 s to
+/// notice, and a desk phone may have to be picked up.
+pub const LEG_RECOVERY_MS: u64 = 15_000;

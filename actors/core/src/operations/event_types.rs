@@ -36,6 +36,8 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
     ("call.forwarded", "the call was forwarded", "by to why"),
     ("call.held", "a party put the call on hold", "leg"),
     ("call.joined", "two calls were merged", "with"),
+    ("call.leg_lost", "a phone lost its dialog in a failover and is redialled", "leg"),
+    ("call.leg_recovered", "the redialled phone answered", "leg"),
     ("call.limited", "the call is reaching a usage limit", "leg"),
     ("call.listened", "listen, whisper or barge started", "at agent mode"),
     ("call.listening_ended", "monitoring ended", "at"),

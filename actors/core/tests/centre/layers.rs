@@ -131,6 +131,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "breaker/rules/admission",
             "breaker/rules/callbacks",
             "call/rules/leg_move",
+            "call/rules/leg_recovery",
             "call/rules/legs",
             "clients/rules/retention",
             "conversation/rules/attachments",

@@ -544,6 +544,13 @@ impl Leg {
             .unwrap_or(true)
     }
 
+    /// True while our re-INVITE has had no final response, not even one that asks for a retry.
+    #[must_use]
+    pub fn is_reinvite_unanswered(&self) -> bool {
+        self.with(|machine, _| Ok(machine.is_reinvite_unanswered()))
+            .unwrap_or(false)
+    }
+
     /// The flow to the peer; `None` when the leg is over.
     #[must_use]
     pub fn flow(&self) -> Option<Flow> {

@@ -162,6 +162,12 @@ impl LegMachine {
         calling.is_some_and(|calling| !calling.answered && !calling.backing_off)
     }
 
+    pub(super) fn is_reinvite_unanswered(&self) -> bool {
+        self.calling
+            .as_ref()
+            .is_some_and(|calling| !calling.answered && calling.attempts == 0)
+    }
+
     /// True while an INVITE of ours blocks the peer's. One that waits for its retry after glare
     /// does not.
     pub(super) fn has_outgoing_invite(&self) -> bool {

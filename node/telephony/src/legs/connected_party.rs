@@ -52,8 +52,10 @@ pub(super) fn caller_id_for(
 ) -> PresentedCallerId {
     let (party, mask) = {
         let state = shared.state.read();
+        let recovering = call.leg(leg).filter(|row| row.is_recovering());
+        let peer = recovering.and_then(|row| state.connected_party(call, row));
         (
-            state.ringing_party_id(call, role),
+            peer.unwrap_or_else(|| state.ringing_party_id(call, role)),
             Mask::for_phone(&state, call, role),
         )
     };

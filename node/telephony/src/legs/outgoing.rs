@@ -322,6 +322,11 @@ impl NodeLegs {
         entry.far = far;
         entry.other_than = other_than;
         entry.insists = offers.phone;
+        let recovery = shared
+            .legs
+            .with_entry(leg, |old| old.recovery.clone())
+            .flatten();
+        entry.recovery.clone_from(&recovery);
         let token = LegToken {
             index: leg.index(),
             n: leg.n(),
@@ -356,7 +361,14 @@ impl NodeLegs {
         let mut headers =
             caller_id::asserted_identity_headers(&shown, role, &way.host, way.account.as_deref());
         let asked = auto_answer::headers(&shared.state.read(), call, role, &way.host);
-        headers.extend(asked);
+        match recovery {
+            Some(recovery) => headers.extend(
+                recovery
+                    .replaces
+                    .map(|dialog| (HeaderName::Replaces, dialog)),
+            ),
+            None => headers.extend(asked),
+        }
         headers.extend(trunk.is_some().then(early_media_supported));
         headers.extend(diversion::headers(
             shared,

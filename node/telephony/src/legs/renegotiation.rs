@@ -13,6 +13,7 @@ use strowger_core::ids::LegId;
 use tracing::{debug, info};
 
 use super::super::Shared;
+use super::recovery::{self, Loss};
 use super::{LegEntry, accept_sdp, end_sip, fax, log_leg_error, renewed, report_event};
 use crate::audio::allowed_hosts::ReturnRoutability;
 use crate::audio::session::MediaSession;
@@ -201,7 +202,10 @@ pub(super) fn on_answer(shared: &Arc<Shared>, leg: LegId, sdp: &str) {
     {
         if let Err(why) = accept_sdp(shared, leg, sdp) {
             info!(%leg, %why, "unacceptable SDP answer to re-INVITE");
-            return end_sip(shared, leg, Some(65));
+            if recovery::begin(shared, leg, Loss::Rejected).is_none() {
+                end_sip(shared, leg, Some(65));
+            }
+            return;
         }
         shared.legs.with_entry(leg, |entry| entry.moved_at = None);
         return renewed(shared, leg);

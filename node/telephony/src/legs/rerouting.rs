@@ -6,6 +6,9 @@
 //!
 //! The phone is asked by OPTIONS first. Behind a NAT it may hear nothing from another address, and a re-INVITE without
 //! an answer would end its talk.
+//!
+//! A phone behind NAT or on a connection is followed to its next registration instead. If its RTP stops before that, the
+//! leg is recovered.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -14,18 +17,26 @@ use std::time::{Duration, Instant};
 use strowger_cluster::beat;
 use strowger_core::ids::LegId;
 use strowger_sip::endpoint::Endpoint;
+use strowger_sip::message::Uri;
 use strowger_sip::transport::{Flow, Protocol};
 use tracing::debug;
 
 use super::super::Shared;
 use super::caller_probes::ProbeSchedule;
-use super::{LegEntry, LegTable, NodeLegs, log_leg_error};
+use super::recovery::{self, Loss};
+use super::{
+    LegEntry, LegTable, NodeLegs, ended, log_leg_error, probe_dialog, report_event, to_sip_flow,
+};
+use crate::audio::playback::leg_key;
+use crate::registrar::bindings;
 use crate::signalling::options;
 
 /// How often it is checked whether an address is lost.
 const LOOK: Duration = Duration::from_millis(200);
 /// Time until the next attempt, if a phone did not answer or its leg was busy.
 const AGAIN: Duration = Duration::from_secs(5);
+/// A phone with neither signalling nor RTP for this long has lost its call.
+const RTP_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// True for an established leg whose far end knows where its sound goes.
 fn is_settled(entry: &LegEntry) -> bool {
@@ -33,7 +44,7 @@ fn is_settled(entry: &LegEntry) -> bool {
 }
 
 impl LegTable {
-    /// The settled legs whose messages leave from one of these addresses over UDP.
+    /// The settled legs whose messages leave from one of these addresses.
     fn by_way_of(&self, addresses: &[IpAddr]) -> Vec<LegId> {
         let settled: Vec<_> = {
             let legs = self.legs.lock();
@@ -41,8 +52,7 @@ impl LegTable {
             let settled = settled.filter_map(|(leg, entry)| Some((*leg, entry.sip.clone()?)));
             settled.collect()
         };
-        let is_lost =
-            |flow: Flow| flow.protocol == Protocol::Udp && addresses.contains(&flow.local.ip());
+        let is_lost = |flow: Flow| addresses.contains(&flow.local.ip());
         let lost = settled.into_iter();
         let lost = lost.filter(|(_, sip)| sip.flow().is_some_and(is_lost));
         lost.map(|(leg, _)| leg).collect()
@@ -70,6 +80,26 @@ pub async fn watch_relayed_legs(shared: Arc<Shared>) {
         };
         for leg in attempts.due(legs.into_iter(), Instant::now(), (Duration::ZERO, AGAIN)) {
             tokio::spawn(lead_here(Arc::clone(&shared), leg));
+            tokio::spawn(await_registration(Arc::clone(&shared), leg));
+        }
+    }
+}
+
+/// Fails the offers that ring through a lost address. Their answer cannot arrive, and a timeout would count as missed.
+fn withdraw_offers(node: &NodeLegs, lost: &[IpAddr]) {
+    let shared = &node.shared;
+    let rings = |entry: &LegEntry| {
+        !(entry.incoming || entry.answered || entry.ended) && entry.recovery.is_none()
+    };
+    for leg in shared.legs.by_way_of(lost, rings) {
+        let is_offer = shared.legs.call_of(leg).is_some_and(|call| {
+            let state = shared.state.read();
+            let row = state.calls.get(&call).and_then(|call| call.leg(leg));
+            row.is_some_and(|row| matches!(row.role, LegRole::Agent(_)))
+        });
+        if is_offer {
+            node.end(leg, Cause::FAILURE);
+            report_event(shared, leg, ended(Cause::FAILURE));
         }
     }
 }
@@ -80,7 +110,7 @@ async fn lead_here(shared: Arc<Shared>, leg: LegId) -> Option<()> {
     let (address, sip) = shared.legs.with_entry(leg, known)??;
     let dialog = sip.dialog()?;
     let flow = NodeLegs::new(Arc::clone(&shared)).flow_after_move(dialog.flow, address, address);
-    if flow == dialog.flow {
+    if flow == dialog.flow || flow.protocol != Protocol::Udp {
         return None;
     }
     options::probe_one(&shared, dialog.remote_target, &dialog.route_set, flow).await?;
@@ -95,4 +125,45 @@ async fn lead_here(shared: Arc<Shared>, leg: LegId) -> Option<()> {
     debug!(%leg, "local address lost; moving the leg to another address");
     log_leg_error(leg, sip.reinvite_over(flow, offer));
     Some(())
+}
+
+/// Moves a dialog to its phone's new registration, or starts the leg's recovery after an RTP timeout.
+async fn await_registration(shared: Arc<Shared>, leg: LegId) -> Option<()> {
+    let (call, sip) = (shared.legs.call_of(leg)?, shared.legs.sip_leg(leg)?);
+    let (dialog, began) = (sip.dialog()?, Instant::now());
+    let mut packets = None;
+    while began.elapsed() < RTP_TIMEOUT {
+        tokio::time::sleep(LOOK).await;
+        sip.flow().filter(|flow| *flow == dialog.flow)?;
+        let binding = {
+            let state = shared.state.read();
+            let all = bindings::of_leg(&state, state.calls.get(&call)?, leg).iter();
+            bindings::of_dialog(
+                all.filter(|one| bindings::is_reachable(&state, one)),
+                &dialog,
+            )
+            .cloned()
+        };
+        if let Some(binding) = binding {
+            let flow = Some(to_sip_flow(&binding.flow)).filter(|flow| *flow != dialog.flow)?;
+            sip.move_to(flow, Uri::parse(&binding.contact)?).ok()?;
+            // The probe's re-INVITE carries our new Contact.
+            shared.legs.with_entry(leg, |entry| entry.questioned = None);
+            probe_dialog(&shared, leg);
+            return Some(());
+        }
+        if packets.is_none() {
+            packets = packets_received(&shared, leg).await;
+        }
+    }
+    if packets? == packets_received(&shared, leg).await? {
+        recovery::begin(&shared, leg, Loss::Unreachable)?;
+    }
+    Some(())
+}
+
+async fn packets_received(shared: &Arc<Shared>, leg: LegId) -> Option<u64> {
+    let shared = Arc::clone(shared);
+    let stats = tokio::task::spawn_blocking(move || shared.engine.stats(leg_key(leg)));
+    Some(stats.await.ok()?.ok()?.packets_received)
 }

@@ -23,6 +23,7 @@ use strowger_sip::transport::{Flow, Protocol};
 use tracing::{debug, warn};
 
 use super::super::Shared;
+use super::recovery::{self, Loss};
 use super::{
     LegEntry, NodeLegs, connected_party, ended, fax, log_leg_error, on_actor_started,
     renegotiation, report_event,
@@ -249,7 +250,9 @@ impl NodeLegs {
             // sent early media ignores a second SDP in the first one (RFC 3261 §13.2.1).
             kept.epoch = call.epoch;
         }
-        let incoming = row.target.is_none();
+        let was_redialled =
+            matches!(&checkpoint, Checkpoint::Dialog(dialog) if dialog.role == Role::Uac);
+        let incoming = row.target.is_none() && !was_redialled;
         // Above every epoch under which an earlier owner has signalled for the leg.
         let epoch = call.epoch.saturating_add(row.epochs);
         let entry = LegEntry::new(call.id, call.address, incoming, Offer::default());
@@ -449,12 +452,15 @@ impl NodeLegs {
             (true, Some(answer), _) => sip.restore_answered(answer),
         };
         log_leg_error(leg, stood);
-        if is_first {
+        if is_first
+            || row.is_recovering() && recovery::begin(shared, leg, Loss::Unreachable).is_some()
+        {
             return;
         }
         if let Some((_, offer)) = moved {
             debug!(%leg, "leg moved; sending re-INVITE");
             log_leg_error(leg, sip.reinvite(Some(offer)));
+            recovery::watch_reinvite(shared, leg);
         } else {
             ask_when_unheard(shared, leg);
         }
@@ -587,7 +593,7 @@ pub(super) fn reinvite_if_moved(shared: &Shared, leg: LegId) {
 }
 
 /// A far end refused our re-INVITE. If that was to tell it where its leg is now, it has to
-/// know: the leg ends unless the far end may still accept a later one.
+/// know: the leg is recovered or ends, unless the far end may still accept a later one.
 pub(super) fn on_move_rejected(shared: &Arc<Shared>, leg: LegId, status: u16) {
     let moved_at = shared
         .legs
@@ -609,6 +615,15 @@ pub(super) fn on_move_rejected(shared: &Arc<Shared>, leg: LegId, status: u16) {
         }
         _ => {
             warn!(code = "SW0303", %leg, status, "remote party did not accept the leg's new address");
+            // The transport reports a failed connection as 503.
+            let loss = if status == 503 {
+                Loss::Unreachable
+            } else {
+                Loss::Rejected
+            };
+            if recovery::begin(shared, leg, loss).is_some() {
+                return;
+            }
             let cause = Cause::from_status(status);
             let refuse = |entry: &mut LegEntry| entry.refused = Some(cause);
             shared.legs.with_entry(leg, refuse);

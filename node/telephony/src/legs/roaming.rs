@@ -108,10 +108,11 @@ fn moved_binding<'b>(
     bindings: &'b [Binding],
     flow: Flow,
 ) -> Option<&'b Binding> {
-    // Registering at a backup server as well is no move.
-    let direct = bindings
-        .iter()
-        .filter(|one| one.flow.local.ip() == flow.local.ip() && one.flow.path.is_empty());
+    // Registering at a backup server as well is no move, but a browser has only one connection.
+    let direct = bindings.iter().filter(|one| {
+        (flow.protocol.is_websocket() || one.flow.local.ip() == flow.local.ip())
+            && one.flow.path.is_empty()
+    });
     let is_here = |one: &&Binding| {
         one.flow.remote == flow.remote && to_sip_flow(&one.flow).protocol == flow.protocol
     };

@@ -9,7 +9,9 @@ use strowger_core::ids::{CallId, Extension, LegId, TenantId};
 use strowger_core::pbx::registration::Binding;
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
+use strowger_sip::dialog::Dialog;
 use strowger_sip::endpoint::FlowResolver;
+use strowger_sip::message::Uri;
 use strowger_sip::transport::Flow;
 
 use crate::{Shared, legs};
@@ -163,6 +165,41 @@ fn place_of(state: &State, phone: &(TenantId, Extension), target: &LegTarget) ->
 fn bindings<'a>(state: &'a State, phone: &(TenantId, Extension)) -> &'a [Binding] {
     let row = state.registrations.get(phone);
     row.map_or(&[], |row| &row.bindings)
+}
+
+/// The bindings of the extension at the far end of a leg.
+pub(crate) fn of_leg<'a>(state: &'a State, call: &CallRow, leg: LegId) -> &'a [Binding] {
+    leg_extension(state, call, leg).map_or(&[], |phone| bindings(state, &phone))
+}
+
+/// True unless a failover has broken the flow of a binding.
+pub(crate) fn is_reachable(state: &State, binding: &Binding) -> bool {
+    let flow = &binding.flow;
+    may_stand(state, binding)
+        || flow.transport == Transport::Udp && state.is_address_reachable(flow.local.ip())
+}
+
+/// The binding of a dialog's phone: by its Contact, else by host and transport, since a reconnect may change the Contact.
+pub(crate) fn of_dialog<'a>(
+    candidates: impl Iterator<Item = &'a Binding>,
+    dialog: &Dialog,
+) -> Option<&'a Binding> {
+    let has_contact = |binding: &Binding| {
+        let target = &dialog.remote_target;
+        Uri::parse(&binding.contact)
+            .is_some_and(|uri| uri.host == target.host && uri.port == target.port)
+    };
+    let has_host = |binding: &Binding| {
+        let flow = legs::to_sip_flow(&binding.flow);
+        // A resumed dialog knows only the private address of a phone behind NAT.
+        let names_host =
+            Uri::parse(&binding.contact).is_some_and(|uri| uri.host == dialog.remote_target.host);
+        flow.protocol == dialog.flow.protocol
+            && (names_host || flow.remote.ip() == dialog.flow.remote.ip())
+    };
+    candidates
+        .filter(|binding| has_contact(binding) || has_host(binding))
+        .max_by_key(|binding| (has_contact(binding), binding.seen_at))
 }
 
 /// The registration at this place.

@@ -7,9 +7,10 @@ use crate::acd::agent::AgentState;
 use crate::acd::dispatch::{AgentPool, PoolId};
 use crate::acd::rules::queues::priority_factors;
 use crate::call::CallRow;
-use crate::ids::{AgentId, QueueName};
+use crate::ids::{AgentId, CallId, QueueName};
 use crate::limits;
 use crate::state::{State, TenantKey};
+use crate::time::TimeMs;
 
 /// Why a caller still waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +50,27 @@ impl LiveWaitReason<'_> {
 }
 
 impl State {
+    /// The order, start of the wait and priority with which no waiting caller outscores this one.
+    pub(crate) fn head_position(
+        &self,
+        id: CallId,
+        queue: &QueueName,
+    ) -> Option<(u64, TimeMs, i64)> {
+        let call = self.calls.get(&id)?;
+        let key = (call.tenant.clone(), queue.clone());
+        let (mut since, mut priority) = (call.started_at, call.priority);
+        for entry in self
+            .waiting_calls(&key)
+            .filter_map(|other| other.visit.as_ref())
+        {
+            since = since.min(entry.since);
+            // A tie goes to the earlier call.
+            let lead = i64::from(!entry.is_rescue && entry.order < id.0);
+            priority = priority.max(entry.priority.saturating_add(lead));
+        }
+        Some((id.0, since, priority))
+    }
+
     /// The callers who wait in a queue, in the order in which they are served if nobody comes who goes
     /// first.
     pub fn callers_in_order(&self, queue: &TenantKey<QueueName>) -> Vec<&CallRow> {

@@ -212,8 +212,9 @@ impl State {
         let Some(row) = row.filter(|row| row.held_here) else {
             return;
         };
-        (row.held, row.held_here) = (false, false);
-        self.hold_updated(id, leg, self.meta.now, true);
+        let is_recovering = row.is_recovering();
+        (row.held, row.held_here) = (is_recovering, false);
+        self.hold_updated(id, leg, self.meta.now, !is_recovering);
     }
 
     /// Phones stop ringing for anybody who was to be added: the talk is over, or takes another way.

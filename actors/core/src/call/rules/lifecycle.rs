@@ -27,6 +27,16 @@ struct Answered {
     is_secure: bool,
 }
 
+impl Answered {
+    fn store_in(self, leg: &mut LegRow) {
+        leg.sip_call_id = self.sip_call_id;
+        leg.remote = self.remote.or_else(|| leg.remote.take());
+        leg.codec = Some(self.codec);
+        leg.checkpoint = Some(self.checkpoint);
+        leg.is_secure = self.is_secure;
+    }
+}
+
 impl State {
     /// Admits a new call and decides what becomes of it.
     pub(crate) fn call_arrived(&mut self, rows: &dyn Rows, arrived: CallArrived) -> Reply {
@@ -268,6 +278,7 @@ impl State {
                 Observation::AbandonMessageStarted { waited_ms, .. } => {
                     self.abandon_message_started(id, seen_at, waited_ms);
                 }
+                Observation::DialogLost { leg } => _ = self.begin_leg_recovery(id, leg),
                 Observation::Admitted { .. } => self.note_admitted(id),
                 Observation::Amd { result, .. } => self.amd_ended(id, result),
                 Observation::Introduced { leg } => self.whisper_finished(id, leg),
@@ -374,6 +385,10 @@ impl State {
         let Some(leg) = call.and_then(|call| call.leg(leg_id)) else {
             return;
         };
+        if leg.is_recovering() {
+            self.finish_leg_recovery(id, leg_id, |leg| answered.store_in(leg));
+            return;
+        }
         // The caller's leg may have been made ready for an answer that came too late.
         let is_late = leg.role == LegRole::Caller && leg.want != DesiredLegState::Answer;
         if leg.seen != ObservedLegState::Fresh || is_late {
@@ -385,11 +400,7 @@ impl State {
         };
         leg.seen = ObservedLegState::Answered;
         leg.answered_at = Some(now);
-        leg.sip_call_id = answered.sip_call_id;
-        leg.remote = answered.remote.or_else(|| leg.remote.take());
-        leg.codec = Some(answered.codec);
-        leg.checkpoint = Some(answered.checkpoint);
-        leg.is_secure = answered.is_secure;
+        answered.store_in(leg);
         leg.late = matches!(leg.want, DesiredLegState::End(_));
         let leg = leg.clone();
         self.note_admitted(id);
@@ -420,6 +431,7 @@ impl State {
         if !self.is_leg_live(id, leg_id) {
             return;
         }
+        let cause = self.fail_leg_recovery(id, leg_id, cause).unwrap_or(cause);
         self.extend_recall_window(id, leg_id, cause);
         let is_campaign =
             self.has_level(3) && self.calls.get(&id).is_some_and(|call| call.task.is_some());
@@ -504,7 +516,7 @@ impl State {
         };
         // A session that is only refreshed does not end a hold by command.
         leg.held_here &= !held;
-        let held = held || leg.held_here;
+        let held = held || leg.held_here || leg.is_recovering();
         let changed = leg.held != held;
         leg.held = held;
         leg.codec = codec.or(leg.codec);
@@ -529,6 +541,7 @@ impl State {
         self.screen_pop_due(id);
         self.transferors_due(id);
         self.monitors_due(id);
+        self.leg_recoveries_due(id);
         self.confirmations_due(id);
         self.confirm_ringing(id);
         self.confirm_bot_session(id);

@@ -9,6 +9,7 @@ pub(crate) mod duration;
 pub mod ends;
 pub mod join;
 pub(crate) mod leg_move;
+mod leg_recovery;
 pub(crate) mod legs;
 pub(crate) mod lifecycle;
 pub(crate) mod parties;

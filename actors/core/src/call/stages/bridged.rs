@@ -73,6 +73,7 @@ impl StageHandler for Bridged {
 fn bridged_audio(row: &CallRow, leg: &LegRow) -> Audio {
     match row.peers(leg.id).next() {
         _ if leg.held => Audio::Silence,
+        Some(other) if other.recovery_until.is_some() => row.hold_audio(),
         Some(other) if other.held => row.hold_music.map_or(Audio::Silence, Audio::Music),
         Some(other) => Audio::Bridge(other.id),
         None => Audio::Silence,
@@ -110,6 +111,7 @@ impl State {
         let ended_at = leg.ended_at.unwrap_or_default();
         call.talk_ended_at = call.answered_at.map(|answered| ended_at.max(answered));
         let goes_on = self.transferor_left(id, leg.id)
+            || self.rescue_peer(id, leg).is_some()
             || self.requeue_after_phone_loss(id, leg)
             || self.treat_party_loss(id, leg).is_some()
             || self.try_start_survey(id, leg);

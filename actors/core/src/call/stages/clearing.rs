@@ -321,6 +321,7 @@ impl State {
         let key = (call.tenant.clone(), visit.queue.clone());
         let waited_until = call.answered_at.unwrap_or(self.meta.now);
         let wait_ms = waited_until.since(visit.entered_at);
+        let is_rescue = visit.is_rescue;
         let places = self.waiting.get_mut(&key)?;
         places.remove(&visit.order)?;
         if places.is_empty() {
@@ -334,6 +335,9 @@ impl State {
         }
         if matches!(how, Disposition::Abandoned | Disposition::NodeLost) {
             self.save_position(id);
+        }
+        if is_rescue {
+            return None;
         }
         let fact = self.count_departure(&key, wait_ms, how);
         self.count_tier(id, wait_ms, fact);
@@ -422,6 +426,9 @@ impl State {
             noted.agent = Some(agent.clone());
         }
         let key = (call.tenant.clone(), agent);
+        if call.visit.as_ref().is_some_and(|visit| visit.is_rescue) {
+            return self.count_received(id, &key);
+        }
         if let Some(fact) = counted {
             self.count_agent(&key, fact);
         }

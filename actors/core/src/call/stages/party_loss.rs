@@ -2,8 +2,8 @@
 
 use super::playback::ANSWERED;
 use crate::call::stage::Stage;
-use crate::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow};
-use crate::ids::CallId;
+use crate::call::{CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow};
+use crate::ids::{CallId, LegId};
 use crate::ivr::speech::{Announcement, CallFailure};
 use crate::limits;
 use crate::pbx::forwarding::ForwardWhen;
@@ -11,6 +11,64 @@ use crate::pbx::transfer::Transfer;
 use crate::state::State;
 
 impl State {
+    /// After a failed leg recovery, an agent's customer goes to the head of the queue, and an extension's caller follows
+    /// its no-answer forwarding. `None` if neither applies.
+    pub(super) fn rescue_peer(&mut self, id: CallId, lost: &LegRow) -> Option<()> {
+        let has_failed = lost.recovery_until.is_some()
+            && lost.cause == Some(Cause::SILENCE)
+            && lost.want == DesiredLegState::Answer;
+        let call = self.calls.get(&id);
+        let call =
+            call.filter(|call| has_failed && call.transfers.len() < limits::TRANSFERS_PER_CALL)?;
+        let peer = call
+            .peers(lost.id)
+            .find(|peer| peer.is_live() && !matches!(peer.role, LegRole::Agent(_)))?;
+        let (site, tenant, now) = (self.site(&call.tenant)?, call.tenant.clone(), self.meta.now);
+        let queue = call.attribution().queue();
+        let queue =
+            queue.filter(|queue| call.is_acd_customer(peer) && site.queues.contains_key(*queue));
+        let peer = peer.id;
+        if let Some((agent, queue)) = self.agent_of_leg(call, lost).zip(queue.cloned()) {
+            self.take_peer_from(
+                id,
+                peer,
+                Transfer::new(lost.id, agent.to_string(), format!("queue:{queue}"), now),
+            );
+            self.event("call.requeued", id, [("agent", agent.as_str().into())]);
+            self.enter_queue_head(id, queue);
+            self.phone_failed(&(tenant, agent), Cause::SILENCE);
+            return Some(());
+        }
+        let LegRole::Extension(extension) = &lost.role else {
+            return None;
+        };
+        let key = (tenant, extension.clone());
+        let target = self
+            .forwarding
+            .get(&key)?
+            .target_for(ForwardWhen::NoAnswer)?
+            .to_owned();
+        self.take_peer_from(
+            id,
+            peer,
+            Transfer::new(lost.id, extension.to_string(), target, now),
+        );
+        self.restart_ring_timeout(id);
+        if !self.try_forward(id, &key, ForwardWhen::NoAnswer, None) {
+            self.announce_failure(id, (Disposition::NoAnswer, Cause::NO_ANSWER));
+        }
+        Some(())
+    }
+
+    /// Closes the talk time with this transfer, and makes `peer` the party that is routed.
+    fn take_peer_from(&mut self, id: CallId, peer: LegId, transfer: Transfer) {
+        if let Some(call) = self.calls.get_mut(&id) {
+            call.move_leg_first(peer);
+            call.transfers.push(transfer);
+        }
+        self.release_transferor(id);
+    }
+
     /// Gives the caller the lost party's voicemail, or an announcement. `None` if the call is to be cleared instead.
     pub(super) fn treat_party_loss(&mut self, id: CallId, lost: &LegRow) -> Option<()> {
         let is_lost = lost.cause == Some(Cause::SILENCE) && lost.want == DesiredLegState::Answer;

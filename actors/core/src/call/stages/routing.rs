@@ -36,6 +36,8 @@ struct Entry {
     music: Option<BlobId>,
     /// A place taken up again, and since when the wait counts there.
     place: Option<(u64, TimeMs)>,
+    /// See [`QueueEntry::is_rescue`].
+    is_rescue: bool,
 }
 
 impl State {
@@ -148,8 +150,10 @@ impl State {
             return;
         };
         let visit = self.calls.get(&id).and_then(|call| call.visit.as_ref());
-        let expected_ms =
-            visit.and_then(|visit| self.estimated_wait_ms(&queue, visit.order, place));
+        let is_rescue = visit.is_some_and(|visit| visit.is_rescue);
+        let expected_ms = visit
+            .filter(|_| !is_rescue)
+            .and_then(|visit| self.estimated_wait_ms(&queue, visit.order, place));
         let Some(treatment) = self.queue_treatment(&queue).cloned() else {
             return;
         };
@@ -164,6 +168,7 @@ impl State {
         let waiting = u64::try_from(waiting).unwrap_or(u64::MAX);
         let has_room = self.has_guest_capacity(id, &queue);
         match treatment.max_length {
+            _ if is_rescue => {}
             Some((most, target)) if !has_room || waiting > u64::from(most) => {
                 return self.overflow_call(id, &target, ExitCause::Full);
             }
@@ -777,6 +782,7 @@ impl State {
             greeting: self.tier_greeting(id).or(greeting),
             music,
             place,
+            is_rescue: false,
         };
         self.enter_queue(id, queue, entry);
     }
@@ -789,7 +795,11 @@ impl State {
         let place = entry.place;
         let (mut order, mut since) =
             place.unwrap_or_else(|| (if is_new { id.0 } else { self.mint_id() }, now));
-        let kept = self.callback_position(id, &queue);
+        let kept = if entry.is_rescue {
+            self.head_position(id, &queue)
+        } else {
+            self.callback_position(id, &queue)
+        };
         let put_back = self.guest_priority_penalty(id, &queue);
         let tenant = self.calls.get(&id).map(|call| call.tenant.clone());
         let site = tenant.and_then(|tenant| self.site(&tenant));
@@ -814,6 +824,7 @@ impl State {
             preferred: call.preferred.clone(),
             music: entry.music,
             put_back,
+            is_rescue: entry.is_rescue,
             ..QueueEntry::new(queue.clone(), order, now, since)
         });
         if let Some(leg) = call.legs.first_mut() {
@@ -826,13 +837,15 @@ impl State {
             .entry(key.clone())
             .or_default()
             .insert(order, id);
-        self.count_queue(&key.0, &key.1, Fact::Entered);
-        self.attach_fact(id, Some(&key.1), None, Fact::Entered);
-        self.batch.contacts.push(QueueContact {
-            call: id,
-            queue: key.1.clone(),
-            agent: None,
-        });
+        if !entry.is_rescue {
+            self.count_queue(&key.0, &key.1, Fact::Entered);
+            self.attach_fact(id, Some(&key.1), None, Fact::Entered);
+            self.batch.contacts.push(QueueContact {
+                call: id,
+                queue: key.1.clone(),
+                agent: None,
+            });
+        }
         self.batch.own_crm.callers.push((id, None));
         self.event("call.queued", id, [("queue", Value::from(key.1.as_str()))]);
         self.advance_rule_steps(id);
@@ -864,6 +877,22 @@ impl State {
             greeting: call.greeting,
             music,
             place: Some((id.0, call.started_at)),
+            is_rescue: false,
+        };
+        self.enter_queue(id, queue, entry);
+    }
+
+    /// Queues a caller who lost an agent in a failover.
+    pub(super) fn enter_queue_head(&mut self, id: CallId, queue: QueueName) {
+        let spec = self
+            .calls
+            .get(&id)
+            .and_then(|call| self.queue_spec(&(call.tenant.clone(), queue.clone())));
+        let entry = Entry {
+            greeting: None,
+            music: spec.and_then(|spec| spec.music),
+            place: None,
+            is_rescue: true,
         };
         self.enter_queue(id, queue, entry);
     }
@@ -880,6 +909,7 @@ impl State {
             greeting: None,
             music,
             place: Some(place),
+            is_rescue: false,
         };
         self.enter_queue(id, queue, entry);
     }

@@ -181,6 +181,10 @@ impl State {
         let holds = holds.ok_or_else(|| {
             Rejection::Conflict(format!("nobody talks in {id} who can hold the others"))
         })?;
+        if holds.is_recovering() {
+            let what = "the phone is reconnecting after a failover; try again in a few seconds";
+            return Err(Rejection::Conflict(what.to_owned()));
+        }
         if holds.held == on {
             return Ok(());
         }

@@ -239,6 +239,11 @@ pub enum Observation {
         /// The time since the owner saw the answer or the AMD result; 0 if it saw neither.
         waited_ms: u64,
     },
+    /// A phone's dialog did not survive a failover. `LegAnswered` reports its replacement.
+    DialogLost {
+        /// The leg.
+        leg: LegId,
+    },
 }
 
 impl Observation {
@@ -277,6 +282,7 @@ impl Observation {
             | Self::SoundKept { leg, .. }
             | Self::LegMedia { leg, .. }
             | Self::Admitted { leg }
+            | Self::DialogLost { leg }
             | Self::AbandonMessageStarted { leg, .. }
             | Self::Carrier { leg, .. }
             | Self::LegHeard { leg }
@@ -312,6 +318,7 @@ impl Observation {
             | Self::Confirmed { .. }
             | Self::LegSilent { .. }
             | Self::Carrier { .. }
+            | Self::DialogLost { .. }
             | Self::AbandonMessageStarted { .. }
             | Self::Referred { .. }
             | Self::DigitsTyped { .. }

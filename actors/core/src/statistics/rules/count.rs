@@ -432,8 +432,12 @@ impl State {
             let Subject::Queue(queue) = subject else {
                 return None;
             };
-            let waiting = self.waiting_count(&(tenant.clone(), queue.clone()));
-            (row.tally.entered != row.tally.departures() + waiting)
+            let key = (tenant.clone(), queue.clone());
+            let waiting = self.waiting_count(&key);
+            let calls = self.waiting.get(&key).into_iter().flatten();
+            let entries = calls.filter_map(|(_, id)| self.calls.get(id)?.visit.as_ref());
+            let rescued: u64 = entries.map(|entry| u64::from(entry.is_rescue)).sum();
+            (row.tally.entered + rescued != row.tally.departures() + waiting)
                 .then(|| format!("queue {queue}: callers entered and left differ"))
         });
         queues.collect()

@@ -1,0 +1,338 @@
+//! Leg recovery: redials a phone whose dialog did not survive a re-INVITE failover, under the same leg id.
+//!
+//! The first INVITE has a Replaces header (RFC 3891), so a phone that still shows the call continues it without ringing.
+//! If that fails, the old dialog gets a BYE and the phone rings. `apply` holds the other party and ends the wait.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use strowger_actors::ports::{LegEvent, Legs};
+use strowger_core::call::{CallRow, Cause, LegRole, LegTarget};
+use strowger_core::ids::LegId;
+use strowger_core::limits::LEG_RECOVERY_MS;
+use strowger_sip::dialog::Dialog;
+use strowger_sip::leg::{Leg, LegEndedBy, LegEvent as SipEvent, LegSink};
+use tokio::sync::mpsc;
+use tracing::info;
+
+use super::{LegEntry, NodeLegs, ended, log_leg_error, report_event};
+use crate::Shared;
+use crate::audio::playback::leg_key;
+use crate::audio::session::MediaSession;
+use crate::registrar::bindings;
+
+/// A failover re-INVITE has been sent four times by then.
+const REINVITE_TIMEOUT: Duration = Duration::from_secs(4);
+/// Registrations are polled, because any node may commit them.
+const POLL: Duration = Duration::from_millis(100);
+/// From then on, any reachable phone of the extension will do.
+const OTHER_PHONE_AFTER: Duration = Duration::from_millis(LEG_RECOVERY_MS / 2);
+/// Lets a single-line phone process the BYE before the next INVITE.
+const REDIAL_PAUSE: Duration = Duration::from_millis(300);
+/// Marks the tokens of redials, so that they differ from those of any owner's epoch.
+const REDIAL_EPOCHS: u32 = 1 << 31;
+/// Queued requests in the old dialog. The SIP stack times out any that are dropped.
+const OLD_REQUESTS_MAX: usize = 8;
+
+/// The state of a leg that is being recovered.
+#[derive(Clone, Default)]
+pub(super) struct Recovery {
+    /// The Replaces header of the current INVITE.
+    pub(super) replaces: Option<String>,
+    is_dialling: bool,
+}
+
+impl Recovery {
+    /// True for events that the call actor must not see: a failed redial does not end the leg.
+    pub(super) fn absorbs(&mut self, event: &LegEvent) -> bool {
+        let has_ended = matches!(event, LegEvent::Ended { .. });
+        self.is_dialling &= !has_ended;
+        has_ended || matches!(event, LegEvent::Alerting { .. } | LegEvent::Renewed { .. })
+    }
+}
+
+/// How a dialog was lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Loss {
+    /// The phone is reachable, but rejected the re-INVITE.
+    Rejected,
+    /// The phone has to register again first.
+    Unreachable,
+}
+
+/// Starts the recovery of a moved leg if its re-INVITE gets no final response in time.
+pub(super) fn watch_reinvite(shared: &Arc<Shared>, leg: LegId) {
+    let shared = Arc::clone(shared);
+    let moved_at = shared
+        .legs
+        .with_entry(leg, |entry| entry.moved_at)
+        .flatten();
+    tokio::spawn(async move {
+        tokio::time::sleep(REINVITE_TIMEOUT).await;
+        let pending = |entry: &mut LegEntry| {
+            entry
+                .sip
+                .clone()
+                .filter(|_| moved_at.is_some() && entry.moved_at == moved_at)
+        };
+        if shared
+            .legs
+            .with_entry(leg, pending)
+            .flatten()
+            .is_some_and(|sip| sip.is_reinvite_unanswered())
+        {
+            begin(&shared, leg, Loss::Unreachable);
+        }
+    });
+}
+
+/// Gives up the dialog of a leg, and redials its phone. `None` if the leg is not eligible.
+pub(super) fn begin(shared: &Arc<Shared>, leg: LegId, loss: Loss) -> Option<()> {
+    let call = shared.legs.call_of(leg)?;
+    let (epoch, is_external) = {
+        let state = shared.state.read();
+        let call = state.calls.get(&call)?;
+        let row = call
+            .leg(leg)
+            .filter(|row| row.is_recovering() || state.can_recover_leg(call, row))?;
+        (
+            call.epoch.saturating_add(row.epochs),
+            row.external.is_some(),
+        )
+    };
+    if is_external {
+        // A redial over a trunk would need a channel and a bill of its own.
+        report_event(shared, leg, LegEvent::DialogLost);
+        shared
+            .legs
+            .with_entry(leg, |entry| entry.refused = Some(Cause::SILENCE));
+        NodeLegs::new(Arc::clone(shared)).end(leg, Cause::SILENCE);
+        return Some(());
+    }
+    let (endpoint, sip) = (shared.endpoint()?, shared.legs.sip_leg(leg)?);
+    let dialog = sip.dialog()?;
+    let was_held = shared.legs.with_entry(leg, |entry| {
+        if entry.ended || entry.recovery.is_some() {
+            return None;
+        }
+        (entry.sip, entry.moved_at, entry.recovery) = (None, None, Some(Recovery::default()));
+        Some(entry.session.as_ref().is_some_and(MediaSession::is_held))
+    })??;
+    info!(%leg, ?loss, "dialog lost in failover; redialling the phone");
+    sip.detach();
+    let (sender, requests) = mpsc::channel(OLD_REQUESTS_MAX);
+    let sink: LegSink = Arc::new(move |_, event| {
+        if matches!(
+            event,
+            SipEvent::Reinvited { .. }
+                | SipEvent::Ended {
+                    by: LegEndedBy::Peer,
+                    ..
+                }
+        ) {
+            let _ = sender.try_send(event);
+        }
+    });
+    let old = endpoint.import(dialog.clone(), epoch, sink).ok();
+    if let Some(old) = &old {
+        log_leg_error(leg, old.restore_acknowledged());
+    }
+    let redial = Redial {
+        node: NodeLegs::new(Arc::clone(shared)),
+        leg,
+        loss,
+        dialog,
+        old,
+        requests,
+        has_bye: false,
+        began: Instant::now(),
+        // Replacing a call that the phone holds would open its microphone unasked.
+        next: if was_held { Step::Ring } else { Step::Replace },
+    };
+    report_event(shared, leg, LegEvent::DialogLost);
+    tokio::spawn(redial.run());
+    Some(())
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Step {
+    Replace,
+    Ring,
+    GiveUp,
+}
+
+struct Redial {
+    node: NodeLegs,
+    leg: LegId,
+    loss: Loss,
+    /// The old dialog. It stays open, because the phone may hang up in it over a new connection.
+    dialog: Dialog,
+    old: Option<Leg>,
+    requests: mpsc::Receiver<SipEvent>,
+    has_bye: bool,
+    began: Instant,
+    next: Step,
+}
+
+impl Redial {
+    async fn run(mut self) {
+        while self.step().await.is_some() {
+            tokio::time::sleep(POLL).await;
+        }
+        let has_new_owner = {
+            let state = self.node.shared.state.read();
+            state
+                .call_of_leg(self.leg)
+                .is_some_and(|call| !self.owns(call))
+        };
+        if !has_new_owner {
+            self.end_old_dialog();
+        } else if let Some(old) = self.old.take() {
+            old.detach();
+        }
+    }
+
+    fn owns(&self, call: &CallRow) -> bool {
+        call.owner == self.node.shared.node
+    }
+
+    /// `None` once the recovery is over.
+    async fn step(&mut self) -> Option<()> {
+        let (call, is_dialling) = self.current()?;
+        // A phone that accepts Replaces sends a BYE too.
+        if self.has_hung_up() && !is_dialling {
+            return self.end_leg(Cause::NORMAL);
+        }
+        let Some(until) = call.leg(self.leg)?.recovery_until else {
+            // The hold is not committed yet.
+            return Some(());
+        };
+        // The deadline does not follow a leg that joins another call.
+        let is_overdue = self.node.shared.state.read().meta.now > until;
+        if is_overdue || !is_dialling && self.next == Step::GiveUp {
+            return self.end_leg(Cause::SILENCE);
+        }
+        if is_dialling {
+            return Some(());
+        }
+        let Some((target, is_same_phone)) = self.target(&call) else {
+            return Some(());
+        };
+        if is_same_phone
+            && let Some(old) = &self.old
+            && let Ok((route, flow)) = self.node.invite_route(&call, self.leg, &target)
+        {
+            log_leg_error(self.leg, old.move_to(flow, route.uri));
+        }
+        if is_same_phone && self.next == Step::Replace {
+            self.next = Step::Ring;
+            let Dialog {
+                call_id,
+                local_tag,
+                remote_tag,
+                ..
+            } = &self.dialog;
+            return self.invite(
+                target,
+                Some(format!(
+                    "{call_id};to-tag={remote_tag};from-tag={local_tag}"
+                )),
+            );
+        }
+        self.next = Step::GiveUp;
+        self.end_old_dialog();
+        tokio::time::sleep(REDIAL_PAUSE).await;
+        self.invite(target, None)
+    }
+
+    /// The call, and whether an INVITE is pending.
+    fn current(&self) -> Option<(CallRow, bool)> {
+        let shared = &self.node.shared;
+        let read = |entry: &mut LegEntry| Some((entry.call, entry.recovery.as_ref()?.is_dialling));
+        let (call, is_dialling) = shared.legs.with_entry(self.leg, read)??;
+        let call = shared
+            .state
+            .read()
+            .calls
+            .get(&call)
+            .filter(|call| self.owns(call))?
+            .clone();
+        Some((call, is_dialling))
+    }
+
+    /// Responds to the requests in the old dialog. True after a BYE.
+    fn has_hung_up(&mut self) -> bool {
+        while let (Ok(request), Some(old)) = (self.requests.try_recv(), &self.old) {
+            if matches!(request, SipEvent::Ended { .. }) {
+                old.confirm_end();
+                self.has_bye = true;
+            } else {
+                log_leg_error(self.leg, old.reject_reinvite(488));
+            }
+        }
+        self.has_bye
+    }
+
+    fn end_old_dialog(&mut self) {
+        let has_ended = self.has_hung_up();
+        if let Some(old) = self.old.take().filter(|_| !has_ended) {
+            log_leg_error(self.leg, old.bye(None));
+        }
+    }
+
+    fn end_leg(&self, cause: Cause) -> Option<()> {
+        let shared = &self.node.shared;
+        shared
+            .legs
+            .with_entry(self.leg, |entry| entry.recovery.take())??;
+        self.node.end(self.leg, cause);
+        report_event(shared, self.leg, ended(cause));
+        None
+    }
+
+    /// Where to redial now, and whether that is the phone of the old dialog.
+    fn target(&self, call: &CallRow) -> Option<(LegTarget, bool)> {
+        let row = call.leg(self.leg)?;
+        if let Some(fixed) = row.target.as_ref().filter(|target| target.flow.is_none()) {
+            return Some((fixed.clone(), true));
+        }
+        let state = self.node.shared.state.read();
+        let all = bindings::of_leg(&state, call, self.leg);
+        let reachable = all
+            .iter()
+            .filter(|binding| bindings::is_reachable(&state, binding));
+        let responsive = all.iter().filter(|_| self.loss == Loss::Rejected);
+        let same = bindings::of_dialog(reachable.clone(), &self.dialog)
+            .or_else(|| bindings::of_dialog(responsive, &self.dialog));
+        let other = reachable.max_by_key(|binding| binding.seen_at);
+        let other = other.filter(|_| self.began.elapsed() >= OTHER_PHONE_AFTER);
+        Some((same.or(other)?.target(), same.is_some()))
+    }
+
+    fn invite(&self, target: LegTarget, replaces: Option<String>) -> Option<()> {
+        let shared = &self.node.shared;
+        let (mut call, _) = self.current()?;
+        // Each recovery has a commit of its own, so the log index makes the token unique.
+        let serial = shared.state.read().meta.index * 2 + u64::from(replaces.is_some());
+        call.epoch = REDIAL_EPOCHS | u32::try_from(serial % u64::from(REDIAL_EPOCHS)).ok()?;
+        let caller = call.from.extension.clone();
+        let row = call.leg_mut(self.leg)?;
+        (row.target, row.answers) = (Some(target), false);
+        if let Some(extension) = caller.filter(|_| row.role == LegRole::Caller) {
+            row.role = LegRole::Extension(extension);
+        }
+        let session = shared.legs.with_entry(self.leg, |entry| {
+            *entry.recovery.as_mut()? = Recovery {
+                replaces,
+                is_dialling: true,
+            };
+            Some(entry.session.take())
+        })??;
+        if session.is_some() {
+            // This fails only if the engine is stopping.
+            let _ = shared.engine.close(leg_key(self.leg));
+        }
+        self.node.send_invite(&call, self.leg);
+        Some(())
+    }
+}
