@@ -411,6 +411,7 @@ impl Node {
             disk: Arc::new(DiskWatch::new(&config.data)),
             name_servers: config.name_servers.clone(),
             witness: config.witness,
+            zone: config.zone.clone(),
             archive: archive.clone(),
         })
         .await

@@ -620,6 +620,12 @@ pub struct Site {
     pub service_addresses: Vec<IpAddr>,
     /// How calls follow when a service address gets another holder.
     pub takeover: FailoverMode,
+    /// The zone to which a service address fails back.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub preferred_zones: BTreeMap<IpAddr, String>,
+    /// The hold-down before a failback, if not the default.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub failback_ms: Option<u64>,
     /// Extensions by number.
     pub extensions: BTreeMap<Extension, ExtensionSpec>,
     /// Extensions that were imported and are not in the site's text. They stay when another text is

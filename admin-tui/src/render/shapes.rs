@@ -48,15 +48,17 @@ shapes! {
         "NODES" "nodes", "UP" "nodes_up", "LEVEL" "feature_level"],
         csv ["name" "id" "leader" "term" "applied" "nodes" "nodes_up" "feature_level"];
     /// A service address, part of the cluster.
-    SERVICE_ADDRESS: ["ADDRESS" "address", "NODE" "node", "EPOCH" "epoch", "CALLS" "calls"],
-        csv ["address" "node" "epoch" "calls"];
+    SERVICE_ADDRESS: ["ADDRESS" "address", "NODE" "node", "EPOCH" "epoch", "CALLS" "calls",
+        "PREFERRED ZONE" "preferred_zone", "FAILBACK" "failback_at"],
+        csv ["address" "node" "epoch" "calls" "preferred_zone" "failback_at"];
     /// A node.
     NODE: ["NODE" "id", "ADDRESS" "address", "STATE" "state", "ROLE" "role", "TERM" "term",
         "APPLIED" "applied", "LAG" "lag", "CALLS" "calls", "VERSION" "version",
-        "CERTIFICATE EXPIRES" "certificate_ends_at", "WITNESS" "witness",
+        "CERTIFICATE EXPIRES" "certificate_ends_at", "WITNESS" "witness", "ZONE" "zone",
         "SERVICE ADDRESSES" "service_addresses", "DETAIL" "detail"],
         csv ["id" "address" "state" "role" "term" "applied" "lag" "calls" "version"
-            "certificate_ends_at" "state_hash" "service_addresses" "witness" "detail" "scrubbed_at"],
+            "certificate_ends_at" "state_hash" "service_addresses" "witness" "detail" "scrubbed_at"
+            "zone"],
         sort_aliases ["CERTIFICATE ENDS" "certificate_ends_at"];
     /// An alarm.
     ALARM: ["SEVERITY" "severity", "SINCE" "since_at", "COUNT" "count", "CODE" "code",

@@ -133,7 +133,9 @@ pub use self::live::{Agent, AgentParty, Call, Leg, Queue, Registration};
 pub use self::live_changes::{LiveChanges, LiveList, RemovedRow};
 pub use self::mailboxes::{ForwardVoicemail, Mailbox, VoicemailMessage};
 pub use self::network::{CertificateUpload, IceServer, InstalledCertificate};
-pub use self::nodes::{Cluster, ContinuousBackup, Invitation, Node, NodeUsage, ServiceAddress};
+pub use self::nodes::{
+    Cluster, ContinuousBackup, Invitation, Node, NodeUsage, ServiceAddress, Zone,
+};
 pub use self::operators::{CdrPage, SiteReport, SiteTopic};
 pub use self::outages::{NewOutage, OUTAGE_FILE_BYTES_MAX, Outage, OutageFile};
 pub use self::phones::{Phone, PhoneImport, PhoneRequest, PhonesImported};

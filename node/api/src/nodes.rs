@@ -72,6 +72,35 @@ pub struct ServiceAddress {
     /// Nodes that cannot hold it, each with the reason.
     #[serde(default)]
     pub refused_by: Vec<String>,
+    /// The zone to which it fails back; `null` if none.
+    #[serde(default)]
+    pub preferred_zone: Option<String>,
+    /// End of the hold-down of a pending failback; in the past while calls delay it.
+    #[serde(default)]
+    pub failback_at: Option<String>,
+}
+
+/// A zone, and what its loss would cost now.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct Zone {
+    /// Zone name.
+    pub name: String,
+    /// Its nodes.
+    pub nodes: Vec<String>,
+    /// Voters in the cluster.
+    pub voters: u64,
+    /// Voters that are up outside the zone.
+    pub voters_left: u64,
+    /// True if those are no majority.
+    pub loses_quorum: bool,
+    /// Service addresses that no node outside the zone could take over.
+    pub addresses_at_risk: Vec<String>,
+    /// Call recordings without a copy outside the zone; `null` if counting timed out.
+    pub recordings_at_risk: Option<u64>,
+    /// The same for voicemails and greetings.
+    pub voicemails_at_risk: Option<u64>,
+    /// Attachments and faxes that no responding node outside the zone has; `null` if none responds.
+    pub attachments_at_risk: Option<u64>,
 }
 
 /// A node of the cluster as the responding node sees it.
@@ -114,6 +143,9 @@ pub struct Node {
     /// True for a witness, which votes but carries no calls or recordings.
     #[serde(default)]
     pub witness: bool,
+    /// Its failure domain; `null` if none is set.
+    #[serde(default)]
+    pub zone: Option<String>,
     /// Resource usage.
     #[serde(default)]
     pub usage: NodeUsage,

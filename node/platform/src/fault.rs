@@ -367,6 +367,10 @@ pub mod code {
     pub const QUEUE_UNREACHED: &str = "SW0624";
     /// No node holds a service address.
     pub const ADDRESS_UNHELD: &str = "SW0618";
+    /// A preferred zone cannot take effect.
+    pub const PREFERRED_ZONE: &str = "SW1239";
+    /// Calls keep a service address from returning to its preferred zone.
+    pub const FAILBACK_OVERDUE: &str = "SW1240";
     /// Callers wait and no agent is free.
     pub const QUEUE_STARVED: &str = "SW0619";
     /// A queue has reached a live threshold.

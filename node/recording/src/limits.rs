@@ -14,6 +14,9 @@ pub const RECORDED_AT_ONCE: usize = 32;
 /// Longest wait for a node that is to keep or to give passages of recordings. Then another one is asked.
 pub const RECORDED_DEADLINE: Duration = Duration::from_secs(2);
 
+/// A node that failed to store live chunks is asked last for this long, so that its timeouts cause no backlog.
+pub const REPLICA_RETRY: Duration = Duration::from_secs(10);
+
 /// How soon a node looks again whether a new recording has got its key.
 pub const RECORDING_KEY_LOOK: Duration = Duration::from_millis(50);
 
@@ -98,3 +101,9 @@ pub const ATTACHMENT_REPLICA_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How long a peer may take to compare its attachment files with the rows. Below the CLI's request timeout.
 pub const ATTACHMENT_CHECK_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// Once a majority has an attachment, its upload waits at most this many hedge delays for a copy in another zone.
+pub const ATTACHMENT_ZONE_HEDGES: usize = 5;
+
+/// The most missing attachments that a node lists, which keeps the response under 1 MB.
+pub const ATTACHMENTS_LISTED: usize = 100_000;

@@ -1,4 +1,4 @@
-//! Sees that the sound of each recording is whole on the disks of two nodes.
+//! Sees that the sound of each recording is whole on the disks of two nodes, and in two zones if there are several.
 //!
 //! Each node looks at a recording when there is a reason (see [`crate::schedule`]). When a call is over, each node
 //! that has some of its sound gets what it lacks, and notes in the row that it has all. If a row names fewer
@@ -164,12 +164,17 @@ impl Copier {
     async fn keep(self: Arc<Self>, wakes: Inbox<WakeReader>) {
         let mut told = Instant::now();
         let mut agenda = ReplicationSchedule::new(told);
+        let mut zones = self.zones();
         // The node does not answer for its own recordings yet.
         tokio::time::sleep(limits::RECORDINGS_LOOKED).await;
         loop {
-            let woken = wakes.take();
+            let mut woken = wakes.take();
             if woken.contains(&Wake::All) {
                 self.recordings.forget_all_lost();
+            }
+            // Any recording may now have all its copies in one zone.
+            if std::mem::replace(&mut zones, self.zones()) != zones {
+                woken.insert(Wake::All);
             }
             agenda.update(&woken, self.nodes(), Instant::now());
             // After the loss of a node there is something to look at for hours.
@@ -192,6 +197,13 @@ impl Copier {
         nodes
             .map(|node| (node.id, node.accepts_replicas()))
             .collect()
+    }
+
+    /// The zones of the nodes that store recordings.
+    fn zones(&self) -> Vec<Option<String>> {
+        let state = self.state.read();
+        let storing = state.nodes.values().filter(|node| !node.witness);
+        storing.map(|node| node.host.zone.clone()).collect()
     }
 
     /// Looks at some recordings, does what this node has to do for them, and rests.
@@ -371,7 +383,9 @@ impl Copier {
         // If enough nodes have noted that they have all, one of them may be off: any other tells whether
         // this node has something that they lack.
         let is_noted = others.iter().any(|node| noted.contains(&NodeId(*node)));
-        let will_be_noted = care == Care::Absent && others.len() >= RECORDING_COPIES;
+        let will_be_noted = care == Care::Absent
+            && others.len() >= RECORDING_COPIES
+            && !state.lacks_second_zone(&others.iter().copied().map(NodeId).collect());
         will_be_noted || (is_noted && !state.is_under_replicated(row))
     }
 

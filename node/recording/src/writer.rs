@@ -16,10 +16,10 @@ use parking_lot::Mutex;
 use strowger_actors::wake::WakeReader;
 use strowger_cluster::{Cluster, Liveness};
 use strowger_core::cluster::host::DiskStatus;
-use strowger_core::ids::RecordingId;
+use strowger_core::ids::{NodeId, RecordingId};
 use strowger_core::ports::NodeNumber;
 use strowger_core::recording::RecordingRow;
-use strowger_core::state::Wake;
+use strowger_core::state::{SharedState, Wake};
 use strowger_media::{ChunkReceiver, Engine, Recorder, RecordingChunk, RecordingKey};
 use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::disk::DiskWatch;
@@ -198,6 +198,7 @@ pub fn start(
     engine: &Engine,
     recordings: Arc<Recordings>,
     catalog: Catalog,
+    state: SharedState,
     conditions: &NodeAlarms,
     wakes: WakeReader,
 ) -> io::Result<Recorder> {
@@ -206,6 +207,7 @@ pub fn start(
         recordings,
         cluster: catalog.cluster.clone(),
         catalog,
+        state,
         conditions: conditions.clone(),
         rowless: Mutex::default(),
         search: Mutex::default(),
@@ -232,6 +234,7 @@ struct Keeper {
     cluster: Cluster,
     /// The rows, with the keys.
     catalog: Catalog,
+    state: SharedState,
     conditions: NodeAlarms,
     rowless: Mutex<Rowless>,
     search: Mutex<Search>,
@@ -395,10 +398,13 @@ impl Keeper {
     async fn copy(self: Arc<Self>, mut waiting: Inbox<mpsc::Receiver<ReplicatedChunk>>) {
         let mut passages = Vec::new();
         let mut last = None;
+        let mut failed: BTreeMap<NodeNumber, Instant> = BTreeMap::new();
         let most = limits::RECORDED_AT_ONCE;
         while waiting.recv_many(&mut passages, most).await > 0 {
             let request = PeerRequest::Record(std::mem::take(&mut passages));
-            let others = self.others(last);
+            let mut others = self.others(last);
+            failed.retain(|_, at| at.elapsed() < limits::REPLICA_RETRY);
+            others.sort_by_key(|node| failed.contains_key(node));
             last = None;
             for node in &others {
                 let deadline = limits::RECORDED_DEADLINE;
@@ -408,6 +414,7 @@ impl Keeper {
                     last = Some(*node);
                     break;
                 }
+                failed.insert(*node, Instant::now());
             }
             // A cluster of one node has nobody to ask, and its operator knows that.
             let is_alone = self.cluster.members().len() < 2;
@@ -415,15 +422,27 @@ impl Keeper {
         }
     }
 
-    /// The other nodes that are there: first the one that took the last passages, then those that follow
-    /// this node, so that not all nodes choose the same one.
+    /// The other live nodes, those in other zones first. Among equals, the one that took the last chunks leads, then those
+    /// that follow this node, so that not all nodes choose the same one.
     fn others(&self, last: Option<NodeNumber>) -> Vec<NodeNumber> {
         let own = self.cluster.node();
         let members = self.cluster.members().into_iter();
         let alive = members.filter(|one| matches!(one.liveness, Liveness::Alive { .. }));
         let mut others: Vec<NodeNumber> = alive.map(|one| one.node).collect();
         others.retain(|node| *node != own);
-        others.sort_by_key(|node| (Some(*node) != last, *node < own, *node));
+        let state = self.state.read();
+        let is_remote = |node: NodeId| {
+            state.in_different_zones(node, NodeId(own))
+                && state.nodes.get(&node).is_some_and(|row| row.is_serving())
+        };
+        others.sort_by_key(|node| {
+            (
+                !is_remote(NodeId(*node)),
+                Some(*node) != last,
+                *node < own,
+                *node,
+            )
+        });
         others
     }
 

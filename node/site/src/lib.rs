@@ -98,6 +98,7 @@ mod webhook;
 mod whole;
 mod words;
 mod workplace;
+pub mod zones;
 
 use std::collections::{BTreeMap, BTreeSet};
 

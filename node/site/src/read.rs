@@ -51,6 +51,25 @@ pub(super) const CLUSTER: &[GlobalKey] = &[
         |site| &mut site.takeover,
     )
     .since(1),
+    GlobalKey::custom(
+        "preferred_zones",
+        "{\"192.0.2.10\" = \"north\"}",
+        "the [zone](../operators/zones.md) to which a service address fails back",
+        |_, site, part| super::zones::read(site, part),
+    )
+    .since(3)
+    .display_with(|site| {
+        let zones = site.preferred_zones.iter();
+        words::list(zones.map(|(address, zone)| format!("{address}={zone}")))
+    }),
+    GlobalKey::seconds(
+        "failback_s",
+        "60",
+        1..=86_400,
+        "hold-down: how long the preferred zone must be available before a failback; 60 by default",
+        |site| &mut site.failback_ms,
+    )
+    .since(3),
 ];
 
 pub(super) const TENANT: &[GlobalKey] = &[

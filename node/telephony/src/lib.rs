@@ -99,6 +99,8 @@ pub struct TelephonyDeps {
     pub name_servers: Vec<SocketAddr>,
     /// The node votes, but carries no calls or recordings.
     pub witness: bool,
+    /// Its failure domain.
+    pub zone: Option<String>,
     /// The archive of recordings.
     pub archive: Option<Arc<Archive>>,
 }
@@ -302,6 +304,7 @@ impl Telephony {
             &engine,
             recordings.clone(),
             catalog.clone(),
+            parts.state.clone(),
             conditions,
             wakes.deletions(),
         )?;
@@ -404,7 +407,7 @@ impl Telephony {
             orphaned_legs::report_ended,
         );
         membership::start(&shared, wakes, parts.witness);
-        tasks::start(&shared, wakes, parts.name_servers);
+        tasks::start(&shared, wakes, parts.name_servers, parts.zone);
         Ok(Self { shared })
     }
 

@@ -43,7 +43,12 @@ impl Shared {
     }
 }
 
-pub(crate) fn start(shared: &Arc<Shared>, wakes: &WakeHub, name_servers: Vec<SocketAddr>) {
+pub(crate) fn start(
+    shared: &Arc<Shared>,
+    wakes: &WakeHub,
+    name_servers: Vec<SocketAddr>,
+    zone: Option<String>,
+) {
     shared.spawn_woken("dns", wakes, move |shared, wakes| {
         dns::run(shared, wakes, name_servers.clone())
     });
@@ -56,7 +61,9 @@ pub(crate) fn start(shared: &Arc<Shared>, wakes: &WakeHub, name_servers: Vec<Soc
     shared.spawn_woken("fax-check", wakes, crate::fax::check::run);
     shared.spawn_woken("stream-alarms", wakes, crate::streams::expire_alarms);
     shared.spawn_woken("bot-probes", wakes, crate::streams::probe::run);
-    shared.spawn("host-status", host_status::run);
+    shared.spawn("host-status", move |shared| {
+        host_status::run(shared, zone.clone())
+    });
     shared.spawn("rtp-timeout", rtp_timeout::run);
     shared.spawn("caller-probes", legs::watch_callers);
     shared.spawn("dialog-rerouting", legs::watch_relayed_legs);

@@ -80,6 +80,7 @@ async fn telephony(bench: &Bench, port: u16) -> Telephony {
         disk: Arc::new(DiskWatch::new(bench._folder.path())),
         name_servers: Vec::new(),
         witness: false,
+        zone: None,
         archive: None,
     });
     let telephony = telephony.await.expect("it starts");

@@ -47,6 +47,11 @@ pub struct NodeRow {
 }
 
 impl NodeRow {
+    /// Its failure domain, if it has one.
+    pub fn zone(&self) -> Option<&str> {
+        self.host.zone.as_deref()
+    }
+
     /// True while it can carry calls and recordings.
     pub fn is_serving(&self) -> bool {
         self.up && !self.witness
@@ -97,90 +102,4 @@ pub fn dual_stack_pairs(addresses: &[IpAddr]) -> impl Iterator<Item = (IpAddr, I
     let leads = addresses.iter().filter(|one| one.is_ipv4());
     let others = addresses.iter().filter(|one| one.is_ipv6());
     others.copied().zip(leads.copied())
-}
-
-/// Decides which node holds the address of this row next: the eligible node that holds the fewest.
-/// Among equals, the address's place in the site says where counting begins. An address that
-/// accompanies another one has no choice.
-pub fn next_holder(
-    nodes: &BTreeMap<NodeId, NodeRow>,
-    addresses: &BTreeMap<IpAddr, AddressRow>,
-    row: &AddressRow,
-) -> Option<NodeId> {
-    if let Some(lead) = row.follows.and_then(|lead| addresses.get(&lead)) {
-        return lead.holder.filter(|node| !row.barred.contains_key(node));
-    }
-    let may = |node: &&NodeRow| node.is_serving() && !row.barred.contains_key(&node.id);
-    let eligible: Vec<NodeId> = nodes
-        .values()
-        .filter(|node| may(node) && !node.is_leaving())
-        .map(|node| node.id)
-        .collect();
-    // With every node draining, those that are up still serve.
-    let eligible = if eligible.is_empty() {
-        nodes.values().filter(may).map(|node| node.id).collect()
-    } else {
-        eligible
-    };
-    let count = u32::try_from(eligible.len())
-        .ok()
-        .filter(|count| *count > 0)?;
-    let start = usize::try_from(row.place % count).unwrap_or(0);
-    let rotated = eligible.iter().cycle().skip(start).take(eligible.len());
-    rotated
-        .copied()
-        .min_by_key(|node| held(addresses, *node).count())
-}
-
-fn held(
-    addresses: &BTreeMap<IpAddr, AddressRow>,
-    node: NodeId,
-) -> impl Iterator<Item = &AddressRow> {
-    let rows = addresses.values().filter(|row| row.follows.is_none());
-    rows.filter(move |row| row.holder == Some(node))
-}
-
-/// From which node to which one an address should move: away from a node that is leaving, or from
-/// the node with the most addresses to the one with the fewest. `None` when they are even or no
-/// address can move.
-pub fn imbalance(
-    nodes: &BTreeMap<NodeId, NodeRow>,
-    addresses: &BTreeMap<IpAddr, AddressRow>,
-) -> Option<(NodeId, NodeId)> {
-    let count = |node: NodeId| held(addresses, node).count();
-    let takes = |from: NodeId, to: NodeId| {
-        let mut rows = held(addresses, from);
-        rows.any(|row| !row.barred.contains_key(&to))
-    };
-    let open = || {
-        let open = nodes
-            .values()
-            .filter(|node| node.is_serving() && !node.is_leaving());
-        open.map(|node| node.id)
-    };
-    let leaving = nodes
-        .values()
-        .filter(|node| node.is_serving() && node.is_leaving());
-    for from in leaving.map(|node| node.id) {
-        let takers = open().filter(|to| takes(from, *to));
-        if let Some(to) = takers.min_by_key(|to| count(*to)) {
-            return Some((from, to));
-        }
-    }
-    // Every command asks this, and nearly always the load is even.
-    let least = open().map(count).min()?;
-    if open().all(|node| count(node) <= least + 1) {
-        return None;
-    }
-    let pairs = open().flat_map(|to| open().map(move |from| (from, to)));
-    let uneven = pairs.filter(|(from, to)| count(*from) > count(*to) + 1 && takes(*from, *to));
-    // Among equals, the node with the highest number gives and the one with the lowest takes.
-    uneven.max_by_key(|(from, to)| {
-        (
-            count(*from),
-            std::cmp::Reverse(count(*to)),
-            *from,
-            std::cmp::Reverse(*to),
-        )
-    })
 }

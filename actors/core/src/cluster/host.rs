@@ -33,6 +33,9 @@ pub struct HostReport {
     /// PostgreSQL may still hold people who were erased up to `wiped`, which delays the confirmation.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub awaits_postgres: bool,
+    /// Its failure domain, from the node file.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub zone: Option<String>,
 }
 
 /// The last backups that were taken through a node. Each is one of the whole exchange.

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
 use crate::cluster::clock::ClockRow;
+use crate::cluster::zone::Failbacks;
 use crate::ids::ClientName;
 use crate::operations::restore_hold::RestoreHold;
 use crate::time::TimeMs;
@@ -57,4 +58,7 @@ pub struct MetaRow {
     /// When the last emergency call ended that another PBX placed through a trunk.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub relayed_emergency_at: Option<TimeMs>,
+    /// The timers of service addresses outside their preferred zone.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub failbacks: Failbacks,
 }

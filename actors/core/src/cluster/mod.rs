@@ -5,4 +5,6 @@ pub mod clock;
 pub mod host;
 pub mod meta;
 pub mod orphaned_leg;
+pub mod placement;
 pub mod rules;
+pub mod zone;

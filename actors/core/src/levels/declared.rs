@@ -122,6 +122,10 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("RouteSpec.prepend", 3),
     ("RouteSpec.extensions", 3),
     ("Host.awaits_postgres", 3),
+    ("Host.zone", 3),
+    ("MetaRow.failbacks", 3),
+    ("Site.failback_ms", 3),
+    ("Site.preferred_zones", 3),
     ("HoursSpec.night", 3),
     ("Codes.echo_test", 3),
     ("ParkSpec.lot", 3),
@@ -520,7 +524,7 @@ variants! {
            Subscription Minute Ban Case CasesOf Merge;
         2: DurationWarning Duration Outage Fax Loans Conversation ConversationRouting
            ConversationRetention EmailIndex SmsParts;
-        3: LeadLists RedateSweep ImportUndo Voicemail;
+        3: LeadLists RedateSweep Failback ImportUndo Voicemail;
     }
     crate::statistics::tally::Fact as Fact {
         1: Entered Answered Abandoned Overflowed CallbackTaken NodeLost Offered Missed Transferred

@@ -314,6 +314,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "call/rules/answer_confirmation",
             "call/rules/lifecycle",
             "cluster/rules/clock",
+            "cluster/rules/failback",
             "cluster/rules/hosts",
             "cluster/rules/nodes",
             "conversation/rules/actions",

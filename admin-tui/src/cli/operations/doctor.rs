@@ -6,6 +6,7 @@ mod continuous_backup;
 pub mod reachability;
 mod reporting;
 mod scrub;
+mod zones;
 
 use std::collections::BTreeMap;
 
@@ -109,6 +110,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
         scrub::last_completed(&nodes, &overview.alarms, jiff::Timestamp::now(), &zone),
         backup_is_new(&cluster, &overview.alarms, &zone),
     ];
+    checks.extend(zones::run(session, &nodes, &overview.alarms));
     checks.extend(continuous_backup::run(&cluster, &overview.alarms, &zone));
     if let Some(trunks) = visible(session, ops::trunk_list())? {
         checks.push(trunks_work(&trunks, &overview.alarms).needs_quorum(&overview.alarms));

@@ -17,8 +17,8 @@ const COMMIT_FULL_MS: u64 = 100;
 /// The round-trip time that fills its gauge. A follower's commit takes two round trips.
 const RTT_FULL_MS: u64 = COMMIT_FULL_MS / 2;
 
-/// Columns of the list.
-pub static COLUMNS: [Column; 9] = [
+/// Columns of the list. The last is shown only in a cluster with zones.
+pub static COLUMNS: [Column; 10] = [
     left("NODE", 7),
     left("STATE", 8),
     left("ROLE", 7),
@@ -28,12 +28,15 @@ pub static COLUMNS: [Column; 9] = [
     right("CALLS", 5),
     priority_column("VERSION", 7),
     left("ADDRESSES", 9),
+    left("ZONE", 6),
 ];
 
 /// All nodes.
 pub fn grid(look: &ViewContext<'_>) -> Grid {
+    let has_zones = look.model.nodes.iter().any(|node| node.zone.is_some());
+    let columns = &COLUMNS[..COLUMNS.len() - usize::from(!has_zones)];
     let rows = look.model.nodes.iter().map(|node| {
-        let cells = vec![
+        let mut cells = vec![
             text_cell(&node.id),
             text_cell(&look.display_state(&node.state)).tone(tone(&node.state)),
             text_cell(&look.display_state(&node.role)),
@@ -44,9 +47,10 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
             optional_text_cell(node.version.as_deref().map(short_version)),
             text_cell(&node.service_addresses.join(" ")),
         ];
+        cells.extend(has_zones.then(|| optional_text_cell(node.zone.as_deref())));
         row(TargetKind::Node, &node.id, cells).urgent(node.state == "down")
     });
-    Grid::new(&COLUMNS, rows.collect(), look.words)
+    Grid::new(columns, rows.collect(), look.words)
 }
 
 /// A release's number, or a development build's fingerprint. The details have the full version.
@@ -187,6 +191,11 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         look.field("state hash", optional_text_cell(node.state_hash.as_deref())),
     ];
     lines.extend(
+        node.zone
+            .as_deref()
+            .map(|zone| look.field("zone", text_cell(zone))),
+    );
+    lines.extend(
         gauges(look, node)
             .map(|gauge| field(&gauge.name, text_cell(&gauge.text).tone(gauge.tone()))),
     );
@@ -200,8 +209,18 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
             ("address", address.address.as_str()),
             ("epoch", epoch.as_str()),
             ("calls", calls.as_str()),
+            (
+                "zone",
+                address.preferred_zone.as_deref().unwrap_or_default(),
+            ),
         ];
-        let line = look.format("{address}  epoch {epoch}  {calls} calls", &values);
+        let line = match address.preferred_zone {
+            Some(_) => look.format(
+                "{address}  epoch {epoch}  {calls} calls  prefers {zone}",
+                &values,
+            ),
+            None => look.format("{address}  epoch {epoch}  {calls} calls", &values),
+        };
         lines.push(plain(&line));
     }
     lines

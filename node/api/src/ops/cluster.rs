@@ -22,6 +22,9 @@ operations! {
     /// Fault injection: makes an actor panic, to rehearse its restart and the alarm. Returns its `node`.
     actor_crash(kind, id): POST "/v1/actors/{kind}/{id}/crash" -> _,
         "actor crash" [No, No, No], Standard, errors [404, 409], ui [Destructive];
+    /// Lists zones, each with what its loss would cost. Reads the replica locations of all recordings and attachments.
+    zone_list(): GET "/v1/zones" -> [Zone],
+        "zone list" [All, All, No], Standard, ui [Hidden];
     /// Lists nodes, querying each for its status.
     node_list(): GET "/v1/nodes" -> [Node],
         "node list" [House, House, No], Standard, ui [Fields("id address state role calls version")];

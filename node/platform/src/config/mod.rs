@@ -63,6 +63,8 @@ pub struct NodeConfig {
     pub data: PathBuf,
     /// The node votes, but carries no calls or recordings.
     pub witness: bool,
+    /// Its failure domain, such as a building.
+    pub zone: Option<String>,
     /// New addresses of the nodes' machines, by the old ones.
     pub moved: BTreeMap<IpAddr, IpAddr>,
     /// Name servers that are asked for the hosts of trunks; none = those of the machine.
@@ -305,6 +307,7 @@ fn read(
             .map_or_else(|| "data".to_owned(), |data| data.value),
     );
     let witness = node.flag("witness")?.unwrap_or(false);
+    let zone = read_zone(&mut node)?;
     let moved = read_moved(&mut node)?;
     let name_servers = read_name_servers(&mut node)?;
     let voice = read_voice(&mut node)?;
@@ -328,6 +331,7 @@ fn read(
         id,
         data,
         witness,
+        zone,
         moved,
         name_servers,
         voice,
@@ -351,6 +355,16 @@ fn read(
     backup.finish()?;
     proxy.finish()?;
     Ok(config)
+}
+
+fn read_zone(node: &mut Section<'_, '_>) -> Result<Option<String>, OperatorError> {
+    match node.text("zone")?.filter(|name| !name.value.is_empty()) {
+        Some(name) if !zone::is_valid_name(&name.value) => {
+            let what = format!("invalid zone {:?}", name.value);
+            Err(OperatorError::new(code::NODE_FILE_VALUE, what, zone::NAME_RULE).at(name.place))
+        }
+        name => Ok(name.map(|name| name.value)),
+    }
 }
 
 fn read_moved(section: &mut Section<'_, '_>) -> Result<BTreeMap<IpAddr, IpAddr>, OperatorError> {

@@ -1,7 +1,10 @@
-//! Checks that the cluster can give up a node's attachment files.
+//! Checks that the cluster can give up the attachment files of a node or zone.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_cluster::Liveness;
 use strowger_core::conversation::AttachmentFile;
+use strowger_core::encoding;
 use strowger_core::ids::{AttachmentId, NodeId};
 use strowger_core::ports::{NodeNumber, Table};
 use strowger_core::scan::scan_all;
@@ -53,6 +56,44 @@ impl Attachments {
             }
         }
         checks.join_all().await.into_iter().collect()
+    }
+
+    /// The files that each responding node lacks.
+    pub async fn missing_by_node(&self) -> BTreeMap<NodeId, BTreeSet<AttachmentId>> {
+        let applied = *self.cluster.applied().borrow();
+        let mut lists = JoinSet::new();
+        for member in self.cluster.members() {
+            let (own, node) = (self.clone(), member.node);
+            if matches!(member.liveness, Liveness::Alive { .. }) {
+                lists.spawn(
+                    async move { Some((NodeId(node), own.missing_on(node, applied).await?)) },
+                );
+            }
+        }
+        lists.join_all().await.into_iter().flatten().collect()
+    }
+
+    async fn missing_on(&self, node: NodeNumber, index: u64) -> Option<BTreeSet<AttachmentId>> {
+        if node == self.cluster.node() {
+            return self.list_missing(index).await.ok();
+        }
+        let request = AttachmentRequest::ListMissing(index);
+        let response = self
+            .call(node, request, limits::ATTACHMENT_CHECK_TIMEOUT)
+            .await
+            .ok()?;
+        encoding::decode(&response).ok()
+    }
+
+    pub(super) async fn list_missing(&self, index: u64) -> Result<BTreeSet<AttachmentId>, String> {
+        if !self.cluster.wait_applied(index).await {
+            return Err("still catching up".to_owned());
+        }
+        let missing = self.on_disk(Self::missing).await;
+        Ok(missing
+            .into_iter()
+            .take(limits::ATTACHMENTS_LISTED)
+            .collect())
     }
 
     /// Fails unless this node has all files, at least up to the log entry `index`.

@@ -1,5 +1,6 @@
 //! Copies attachment files between nodes. The receiver pulls them in pieces, at a lower priority than Raft traffic.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -8,6 +9,7 @@ use strowger_core::conversation::AttachmentFile;
 use strowger_core::encoding;
 use strowger_core::ids::{AttachmentId, NodeId};
 use strowger_core::ports::NodeNumber;
+use strowger_core::state::SharedState;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::peer::ATTACHMENTS;
 use strowger_platform::runtime::at_low_priority;
@@ -26,6 +28,8 @@ pub enum AttachmentRequest {
     Replicate(AttachmentFile),
     /// Fails unless the node has all files up to this log index.
     CheckComplete(u64),
+    /// Lists the files that the node lacks, once it has applied this log index.
+    ListMissing(u64),
 }
 
 impl Attachments {
@@ -40,6 +44,11 @@ impl Attachments {
             AttachmentRequest::CheckComplete(index) => {
                 self.check_complete(index).await?;
                 Ok(Vec::new())
+            }
+            AttachmentRequest::ListMissing(index) => {
+                let mut response = Vec::new();
+                encoding::encode_into(&self.list_missing(index).await?, &mut response);
+                Ok(response)
             }
             AttachmentRequest::Read(id, offset) => {
                 self.on_disk(move |own| own.store.piece(id, offset)).await
@@ -56,29 +65,58 @@ impl Attachments {
         response.map_err(|why| why.to_string())
     }
 
-    /// Copies a local file until a majority of the voters has it. The other nodes fetch it after the commit.
-    pub(super) async fn replicate(&self, file: AttachmentFile) -> Result<(), OperatorError> {
+    /// Copies a local file until a majority of the voters has it, including one in another zone if that is available.
+    /// The other nodes fetch it after the commit.
+    pub(super) async fn replicate(
+        &self,
+        state: &SharedState,
+        file: AttachmentFile,
+    ) -> Result<(), OperatorError> {
         let mut voters = self.members_by_liveness();
         voters.retain(|member| member.role == Role::Voter);
         let count = voters.len();
         voters.retain(|member| member.node != self.cluster.node());
         let mut needed = count / 2 + 1 - (count - voters.len());
+        let local = NodeId(self.cluster.node());
+        let is_remote = |member: &&Member| {
+            matches!(member.liveness, Liveness::Alive { .. })
+                && state.read().in_different_zones(NodeId(member.node), local)
+        };
+        // The voters in other zones, until one of them has the file.
+        let mut awaited: BTreeSet<NodeNumber> = voters
+            .iter()
+            .filter(is_remote)
+            .map(|member| member.node)
+            .collect();
+        voters.sort_by_key(|member| !awaited.contains(&member.node));
         let (mut candidates, mut requests) = (voters.into_iter(), JoinSet::new());
         let (mut hedges, mut failures) = (0, Vec::new());
-        while needed > 0 {
-            while requests.len() < needed + hedges
+        while needed > 0 || !awaited.is_empty() && hedges < limits::ATTACHMENT_ZONE_HEDGES {
+            while requests.len() < needed.max(1) + hedges
                 && let Some(Member { node, .. }) = candidates.next()
             {
                 let (own, request) = (self.clone(), AttachmentRequest::Replicate(file));
                 requests.spawn(async move {
-                    own.call(node, request, limits::ATTACHMENT_REPLICA_TIMEOUT)
-                        .await
+                    (
+                        node,
+                        own.call(node, request, limits::ATTACHMENT_REPLICA_TIMEOUT)
+                            .await,
+                    )
                 });
             }
             match tokio::time::timeout(limits::ATTACHMENT_HEDGE_DELAY, requests.join_next()).await {
-                Ok(Some(Ok(Ok(_)))) => needed -= 1,
-                Ok(Some(Ok(Err(why)))) => failures.push(why),
+                Ok(Some(Ok((node, Ok(_))))) => {
+                    needed = needed.saturating_sub(1);
+                    if awaited.contains(&node) {
+                        awaited.clear();
+                    }
+                }
+                Ok(Some(Ok((node, Err(why))))) => {
+                    awaited.remove(&node);
+                    failures.push(why);
+                }
                 Ok(Some(Err(why))) => failures.push(why.to_string()),
+                Ok(None) if needed == 0 => break,
                 Ok(None) => {
                     return Err(not_stored(format!(
                         "too few replicas ({})",

@@ -64,7 +64,7 @@ impl Attachments {
             return Ok(file);
         }
         file.id = commit(Change::ReserveUpload(file.bytes)).await?;
-        let completed = match self.store_on_majority(&file, content).await {
+        let completed = match self.store_on_majority(state, &file, content).await {
             Ok(hash) => {
                 commit(Change::CompleteUpload {
                     file: file.clone(),
@@ -84,6 +84,7 @@ impl Attachments {
 
     async fn store_on_majority(
         &self,
+        state: &SharedState,
         file: &Attachment,
         content: Bytes,
     ) -> Result<BlobId, OperatorError> {
@@ -93,7 +94,7 @@ impl Attachments {
                 .map(|()| BlobId(*at_low_priority(|| blake3::hash(&content)).as_bytes()))
         });
         let hash = written.await.map_err(not_stored)?;
-        self.replicate(file.content_file(hash)).await?;
+        self.replicate(state, file.content_file(hash)).await?;
         Ok(hash)
     }
 }

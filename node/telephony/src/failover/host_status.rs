@@ -69,7 +69,7 @@ fn tell(shared: &Shared, disk: DiskStatus) {
 }
 
 /// Reports every change, for ever.
-pub async fn run(shared: Arc<Shared>) {
+pub async fn run(shared: Arc<Shared>, zone: Option<String>) {
     let (mut networks, mut backups) = (Vec::new(), BackupStatus::default());
     let mut rest_read: Option<Instant> = None;
     loop {
@@ -99,6 +99,7 @@ pub async fn run(shared: Arc<Shared>) {
             backups: backups.clone(),
             wiped,
             awaits_postgres,
+            zone: zone.clone().filter(|_| shared.state.read().has_level(3)),
             pinned: pinned.unwrap_or_default(),
         };
         let incarnation = shared.cluster.incarnation();

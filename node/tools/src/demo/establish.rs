@@ -264,6 +264,7 @@ mod tests {
     fn row(id: &str, state: &str, role: &str) -> Node {
         Node {
             witness: false,
+            zone: None,
             usage: Default::default(),
             sip_certificate_ends_at: None,
             detail: None,

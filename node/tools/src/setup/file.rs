@@ -48,6 +48,11 @@ impl NodeFile {
                 );
             }
             let config = NodeConfig::load(path)?;
+            if options.zone.is_some() && options.zone != config.zone {
+                let what = "the node file already exists; --zone applies only to a new one";
+                let fault = OperatorError::new(code::USAGE, what, "set zone in [node]");
+                return Err(fault.at(path.display().to_string()));
+            }
             let is_new = false;
             return Ok(Self { config, is_new });
         }
@@ -151,7 +156,8 @@ fn fill(file: &mut File, options: &SetupOptions) -> Result<NodeConfig, OperatorE
             return Err(fault.at(folder.display().to_string()));
         }
     }
-    let text = text(path, address, data);
+    let zone = toml::Value::from(options.zone.as_deref().unwrap_or_default());
+    let text = set_key(&text(path, address, data), "zone", &zone.to_string());
     let config = NodeConfig::parse(path, &text, std::env::vars())?;
     let written = file
         .write_all(text.as_bytes())

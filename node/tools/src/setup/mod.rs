@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use file::NodeFile;
 pub use moving::{MoveOptions, relocate};
 use strowger_cluster::identity::Identity;
+use strowger_core::cluster::zone;
 use strowger_platform::bootstrap;
 use strowger_platform::config::NodeConfig;
 use strowger_platform::fault::OperatorError;
@@ -36,9 +37,18 @@ pub struct SetupOptions {
     /// For a new node file: the data directory
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
+    /// For a new node file: this host's failure domain, such as a building
+    #[arg(long, value_name = "NAME", value_parser = parse_zone)]
+    zone: Option<String>,
     /// System user that runs the daemon and owns the data directory and log
     #[arg(long, value_name = "USER")]
     user: Option<String>,
+}
+
+fn parse_zone(name: &str) -> Result<String, &'static str> {
+    zone::is_valid_name(name)
+        .then(|| name.to_owned())
+        .ok_or(zone::NAME_RULE)
 }
 
 /// Founds a cluster with the name `name`. This machine is its first node.
@@ -116,6 +126,7 @@ mod tests {
             config: file.to_owned(),
             address: Some([127, 0, 0, 1].into()),
             data: None,
+            zone: None,
             user: None,
         }
     }

@@ -114,6 +114,7 @@ pub fn is_for_a_call(key: &[u8]) -> bool {
         | Deadline::ImportUndo(..)
         | Deadline::LeadLists
         | Deadline::Voicemail(_)
+        | Deadline::Failback
         | Deadline::RedateSweep
         | Deadline::Merge(..) => false,
     })

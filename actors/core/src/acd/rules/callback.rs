@@ -177,6 +177,13 @@ impl State {
             held.retain(|anchor| !drains(anchor));
         }
         held.retain(|(.., node)| admits(*node));
+        // Dial attempts cannot move, so a stream of them would delay a failback for ever.
+        let is_due = |(address, ..): &Anchor| self.meta.failbacks.is_due(*address, self.meta.now);
+        if held.iter().all(is_due) {
+            held.truncate(1);
+        } else {
+            held.retain(|anchor| !is_due(anchor));
+        }
         let turn = usize::try_from(splitmix64(self.meta.index)).unwrap_or(0);
         held.get(turn.checked_rem(held.len())?).copied()
     }

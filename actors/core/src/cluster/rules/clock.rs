@@ -227,6 +227,7 @@ impl State {
             row.hold = shift.row(&row.hold);
         }
         self.meta.relayed_emergency_at = shift.row(&self.meta.relayed_emergency_at);
+        self.meta.failbacks = shift.row(&self.meta.failbacks);
         self.meta.clock.sweep = shift.row(&self.meta.clock.sweep);
         self.shift_deadlines(shift, Timescale::Live);
     }
@@ -330,6 +331,7 @@ fn timescale(deadline: &Deadline) -> Timescale {
         | Deadline::ConversationRetention
         | Deadline::EmailIndex(_)
         | Deadline::SmsParts(_)
+        | Deadline::Failback
         | Deadline::RedateSweep => Timescale::Live,
         Deadline::Conversation(_)
         | Deadline::Outage(_)

@@ -12,8 +12,9 @@ use std::net::IpAddr;
 use crate::call::{
     CallRow, Cause, DesiredLegState, Disposition, ForwardInfo, LegRole, LegRow, ObservedLegState,
 };
-use crate::cluster::address::{AddressRow, next_holder};
+use crate::cluster::address::AddressRow;
 use crate::cluster::orphaned_leg::OrphanedLegRow;
+use crate::cluster::placement::Placement;
 use crate::ids::{AgentId, CallId, Extension, LegId, NodeId, TrunkName};
 use crate::limits;
 use crate::operations::event::Value;
@@ -23,7 +24,7 @@ use crate::state::{State, TenantKey, Wake};
 use crate::trunk::rules::channels::DialOutError;
 
 /// True while somebody we called rings.
-fn rings(call: &CallRow) -> bool {
+pub(super) fn rings(call: &CallRow) -> bool {
     let mut ours = call.legs.iter().filter(|leg| leg.target.is_some());
     call.awaits_redial() || ours.any(|leg| leg.is_live() && leg.want != DesiredLegState::Answer)
 }
@@ -75,13 +76,20 @@ impl State {
     /// The addresses as [`State::assign_addresses`] would leave them after the death of a node.
     fn addresses_without(&self, node: NodeId) -> BTreeMap<IpAddr, AddressRow> {
         let (mut nodes, mut addresses) = ((*self.nodes).clone(), (*self.addresses).clone());
-        nodes.remove(&node);
+        if let Some(failed) = nodes.get_mut(&node) {
+            (failed.up, failed.since) = (false, self.meta.now);
+        }
         for row in addresses.values_mut() {
             row.holder.take_if(|holder| *holder == node);
         }
         for address in unheld(&addresses) {
             let row = addresses.get(&address);
-            let holder = row.and_then(|row| next_holder(&nodes, &addresses, row));
+            let placement = Placement {
+                nodes: &nodes,
+                addresses: &addresses,
+                ..self.placement()
+            };
+            let holder = row.and_then(|row| placement.next_holder(row));
             if let Some(row) = addresses.get_mut(&address).filter(|_| holder.is_some()) {
                 (row.holder, row.epoch) = (holder, row.epoch + 1);
             }
@@ -213,6 +221,12 @@ impl State {
         if !dead || held.iter().any(stays) {
             held.retain(stays);
         }
+        // The rest of a failed node's zone may be dead too.
+        let is_draining = !dead && self.nodes.get(&than).is_some_and(|node| node.is_leaving());
+        let is_remote = |(.., holder): &Anchor| self.in_different_zones(*holder, than);
+        if !is_draining && held.iter().any(is_remote) {
+            held.retain(is_remote);
+        }
         let turn = usize::try_from(id.index() + u64::from(id.n())).unwrap_or(0);
         held.get(turn.checked_rem(held.len())?).copied()
     }
@@ -233,7 +247,7 @@ impl State {
     }
 
     /// True when another node, or another incarnation of its own, can go on with a call.
-    fn can_go_on(&self, call: &CallRow) -> bool {
+    pub(crate) fn can_go_on(&self, call: &CallRow) -> bool {
         let caller = call.caller().is_some_and(LegRow::is_resumable) || call.is_originating();
         caller && call.stage.handler().survives_failover(call)
     }

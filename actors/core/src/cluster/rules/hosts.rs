@@ -6,7 +6,6 @@
 
 use std::net::IpAddr;
 
-use crate::cluster::address::next_holder;
 use crate::cluster::host::{AddressBarReason, DiskStatus, HostReport};
 use crate::ids::NodeId;
 use crate::limits;
@@ -41,7 +40,7 @@ impl State {
         let before = row.barred.insert(id, why.clone());
         // If no other node can have the address, a node whose cable was pulled keeps it. Its calls
         // then miss some audio; without a holder they would be over.
-        let is_last = || next_holder(&self.nodes, &self.addresses, &row).is_none();
+        let is_last = || self.placement().next_holder(&row).is_none();
         if held && why == AddressBarReason::LinkDown && is_last() {
             if row.trouble.is_none()
                 && let Some(row) = self.addresses.get_mut(&address)
@@ -49,6 +48,10 @@ impl State {
                 row.trouble = Some(why);
             }
             return Reply::Done;
+        }
+        if held && self.placement().is_in_preferred_zone(&row) {
+            let primary = row.follows.unwrap_or(address);
+            self.meta.failbacks.record_refusal(primary, self.meta.now);
         }
         if held {
             row.holder = None;

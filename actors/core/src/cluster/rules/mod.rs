@@ -2,6 +2,7 @@
 
 pub(crate) mod addresses;
 pub(crate) mod clock;
+pub(crate) mod failback;
 pub(crate) mod failover;
 pub(crate) mod hosts;
 pub(crate) mod nodes;

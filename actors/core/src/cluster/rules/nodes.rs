@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crate::acd::agent::{AgentActivity, AgentRow};
 use crate::call::{Cause, Disposition};
-use crate::cluster::address::{AddressRow, NodeRow, dual_stack_pairs, imbalance};
+use crate::cluster::address::{AddressRow, NodeRow, dual_stack_pairs};
 use crate::cluster::host::AddressBarReason;
 use crate::ids::{AgentId, CallId, NodeId, TenantId};
 use crate::limits;
@@ -255,6 +255,7 @@ impl State {
     pub(crate) fn rebalance(&mut self) {
         self.return_pinned_addresses();
         self.evacuate_draining_nodes();
+        self.fail_back();
         // Each move lessens the difference, so that as many moves as there are addresses
         // always suffice.
         for _ in 0..self.addresses.len() {
@@ -266,7 +267,8 @@ impl State {
     }
 
     fn rebalance_one(&mut self) -> bool {
-        let Some((from, to)) = imbalance(&self.nodes, &self.addresses) else {
+        let placement = self.placement();
+        let Some((from, to)) = placement.imbalance() else {
             return false;
         };
         let own = self.calls_of(from).flat_map(|call| {
@@ -278,7 +280,7 @@ impl State {
         let idle = self
             .addresses
             .values()
-            .filter(|row| row.holder == Some(from) && !row.barred.contains_key(&to))
+            .filter(|row| row.holder == Some(from) && placement.may_rebalance(row, to))
             .filter(|row| row.follows.is_none() && !in_use.contains(&row.address))
             .filter(|row| !self.is_pinned(row.address))
             .min_by_key(|row| {

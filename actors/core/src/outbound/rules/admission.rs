@@ -14,6 +14,7 @@ use crate::state::{State, TenantKey};
 use crate::time::TimeMs;
 
 const OVERLOADED: &str = "no node has media CPU to spare (SW0725)";
+const FAILING_BACK: &str = "the service address is failing back to its preferred zone";
 
 impl State {
     /// Where a campaign call begins. Campaign calls can wait, so a node takes none from its first media CPU alarm on.
@@ -41,12 +42,18 @@ impl State {
             && self.pick_anchor().is_some()
     }
 
+    /// Why the cluster starts no campaign call at present.
+    fn dialer_pause(&self) -> Option<&'static str> {
+        if self.meta.failbacks.pauses_dialer() {
+            return Some(FAILING_BACK);
+        }
+        self.lacks_media_cpu().then_some(OVERLOADED)
+    }
+
     /// Refuses a campaign call meanwhile.
     pub(crate) fn admit_campaign_call(&self) -> Result<(), Rejection> {
-        match self.lacks_media_cpu() {
-            true => Err(Rejection::Conflict(OVERLOADED.to_owned())),
-            false => Ok(()),
-        }
+        self.dialer_pause()
+            .map_or(Ok(()), |why| Err(Rejection::Conflict(why.to_owned())))
     }
 
     /// True if this is an agentless campaign that may start a task at `now`.
@@ -133,7 +140,7 @@ impl State {
             return Some("the date is unconfirmed (SW0450)");
         }
         let Some(account) = &content.account else {
-            return self.lacks_media_cpu().then_some(OVERLOADED);
+            return self.dialer_pause();
         };
         let own = row
             .responses

@@ -60,7 +60,21 @@ impl State {
     pub fn is_under_replicated(&self, recording: &RecordingRow) -> bool {
         let storing = self.nodes.values().filter(|node| !node.witness);
         let wanted = limits::RECORDING_COPIES.min(storing.count());
-        recording.archived().is_none() && self.replica_nodes(recording).len() < wanted
+        let holders = self.replica_nodes(recording);
+        recording.archived().is_none()
+            && (holders.len() < wanted || self.lacks_second_zone(&holders))
+    }
+
+    /// True if recordings can be stored in two zones, and these nodes do not span two.
+    pub fn lacks_second_zone(&self, holders: &BTreeSet<NodeId>) -> bool {
+        self.zones_of(holders).len() < 2 && self.serving_zones().len() >= 2
+    }
+
+    fn zones_of(&self, nodes: &BTreeSet<NodeId>) -> BTreeSet<&str> {
+        nodes
+            .iter()
+            .filter_map(|node| self.node_zone(*node))
+            .collect()
     }
 
     /// The node that is to make another copy of the sound of a recording, if one is missing. While no node
@@ -71,12 +85,21 @@ impl State {
             return None;
         }
         let is_fit = |node: &&NodeRow| node.accepts_replicas() && !holders.contains(&node.id);
-        let fit: Vec<NodeId> = self
+        let mut fit: Vec<NodeId> = self
             .nodes
             .values()
             .filter(is_fit)
             .map(|one| one.id)
             .collect();
+        // While no other zone is available, a second copy in the same zone is better than none.
+        let covered = self.zones_of(&holders);
+        let adds_zone = |node: &NodeId| {
+            self.node_zone(*node)
+                .is_some_and(|zone| !covered.contains(zone))
+        };
+        if holders.len() >= limits::RECORDING_COPIES || fit.iter().any(adds_zone) {
+            fit.retain(adds_zone);
+        }
         // The work is shared, and each node comes to the same result.
         let count = u64::try_from(fit.len()).ok().filter(|count| *count > 0)?;
         let turn = usize::try_from(recording.id.index() % count).ok()?;

@@ -83,6 +83,8 @@ pub enum Deadline {
     Voicemail(crate::ids::RecordingId),
     /// The recycling, expiry or deletion of a lead list continues.
     LeadLists,
+    /// A service address may return to its preferred zone.
+    Failback,
 }
 
 impl State {
@@ -112,6 +114,7 @@ impl State {
             | Deadline::Registration(..)
             | Deadline::Events
             | Deadline::Loans
+            | Deadline::Failback
             | Deadline::RedateSweep
             | Deadline::Conversation(_)
             | Deadline::ConversationRouting

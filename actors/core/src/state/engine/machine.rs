@@ -906,7 +906,7 @@ impl State {
             Deadline::Callback(id) => self.callback_due(id),
             Deadline::Usage(tenant, extension) => self.usage_due(&(tenant, extension)),
             // Every command looks at these.
-            Deadline::Hours(..) | Deadline::RedateSweep => {}
+            Deadline::Hours(..) | Deadline::Failback | Deadline::RedateSweep => {}
             Deadline::Token(id) => self.token_due(id),
             Deadline::Subscription(tenant, by, tag) => {
                 self.subscription_due((tenant, by, tag));

@@ -16,6 +16,7 @@ fn node(id: &str, applied: u64, hash: &str) -> Node {
         certificate_ends_at: Some("2027-03-01T00:00:00.000Z".to_owned()),
         state_hash: Some(hash.to_owned()),
         witness: false,
+        zone: None,
         usage: Default::default(),
         sip_certificate_ends_at: None,
         detail: None,

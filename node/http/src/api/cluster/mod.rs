@@ -4,6 +4,7 @@ pub mod actors;
 pub mod clock;
 pub mod host_checks;
 pub mod nodes;
+pub mod zones;
 
 routes! {
     clock_show => clock::show,
@@ -11,6 +12,7 @@ routes! {
     cluster_show => nodes::cluster,
     actor_list => actors::list,
     actor_crash => actors::crash,
+    zone_list => zones::list,
     node_list => nodes::nodes,
     node_show => nodes::node,
     node_addresses => super::pages::addresses,

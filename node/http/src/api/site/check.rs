@@ -48,6 +48,8 @@ pub async fn check(
             report.topics.extend(forwards(&context, &read.site));
             let shared = sources::warnings(&context.state.read(), &read.site);
             report.warnings.extend(shared);
+            let zones = strowger_site::zones::warnings(&context.state.read(), &read.site);
+            report.warnings.extend(zones);
             report.warnings.extend_from_slice(&read.ineffective);
             report
                 .warnings

@@ -338,6 +338,7 @@ pub(crate) fn plan(context: &NodeContext, new: &Site, base: u64) -> SitePlan {
         .count();
     let mut warnings = warnings::warnings(new);
     warnings.extend(sources::warnings(&state, new));
+    warnings.extend(strowger_site::zones::warnings(&state, new));
     warnings.extend(mail_server_warning(context, new));
     SitePlan {
         base,

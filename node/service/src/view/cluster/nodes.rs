@@ -151,6 +151,7 @@ pub fn nodes(
                 lag: answer.map(|status| end.saturating_sub(status.applied)),
                 calls: count(state.calls_of(id).count()),
                 witness: row.is_some_and(|row| row.witness),
+                zone: state.node_zone(id).map(str::to_owned),
                 usage: answer
                     .map(|status| status.usage.clone())
                     .unwrap_or_default(),
@@ -248,12 +249,19 @@ fn service_addresses(state: &State, reach: &NodeReachability<'_>) -> Vec<api::Se
         if let Some(why) = reach.unserved_reason(state, row) {
             refused_by.extend(holder.take().map(|node| format!("{node}: {why}")));
         }
+        let failback = state
+            .meta
+            .failbacks
+            .pending
+            .get(&state.primary_address(row.address));
         api::ServiceAddress {
             address: row.address.to_string(),
             node: holder,
             epoch: row.epoch,
             calls: count(calls.count()),
             refused_by,
+            preferred_zone: state.placement().preferred_zone(row).map(str::to_owned),
+            failback_at: failback.map(|failback| failback.due.rfc3339()),
         }
     });
     rows.collect()

@@ -162,6 +162,7 @@ pub fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     let mut found = nodes(state);
     found.extend(crate::view::cluster::clock::finding(state));
     found.extend(hosts::findings(state));
+    found.extend(crate::view::cluster::zones::findings(state, now));
     found.extend(backups::findings(state, now));
     found.extend(erasures::findings(state, now));
     found.extend(emergency::findings(state, now));

@@ -1,0 +1,27 @@
+//! The impact of losing each zone.
+
+use std::sync::Arc;
+
+use axum::Json;
+use strowger_api as api;
+use strowger_service::reader::Unscoped;
+use strowger_service::view::cluster::zones::{self, ReplicaCensus};
+use strowger_supervisor::blocking;
+
+pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Zone>> {
+    let has_zones = context
+        .state
+        .read()
+        .nodes
+        .values()
+        .any(|node| node.zone().is_some());
+    if !has_zones {
+        return Json(Vec::new());
+    }
+    let own = Arc::clone(&context);
+    let counting = blocking(move || ReplicaCensus::take(&*own.cluster.rows(), own.now()));
+    let (census, missing) = tokio::join!(counting, context.attachments.missing_by_node());
+    let members = context.cluster.members();
+    let state = context.state.read();
+    Json(zones::zones(&state, &members, census.as_ref(), &missing))
+}

@@ -1,0 +1,151 @@
+//! What the loss of each zone would cost, and the alarms about failback.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use strowger_api as api;
+use strowger_cluster::{Liveness, Member, Role};
+use strowger_core::cluster::address::{AddressRow, NodeRow};
+use strowger_core::cluster::zone::OVERDUE_MS;
+use strowger_core::ids::{AttachmentId, NodeId};
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::recording::RecordingRow;
+use strowger_core::scan::scan_all;
+use strowger_core::state::{State, decode_row};
+use strowger_core::time::TimeMs;
+use strowger_platform::fault::code;
+use strowger_platform::limits::RECORDING_SETTLED_MS;
+
+use crate::view::count;
+use crate::view::operations::alarms::Finding;
+
+/// The longest scan of the recordings. Below the CLI's request timeout.
+const CENSUS_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// The attachment files that each responding node lacks.
+type MissingFiles = BTreeMap<NodeId, BTreeSet<AttachmentId>>;
+
+/// The number of unarchived recordings, by their holders and by whether they are voicemail.
+#[derive(Debug, Default)]
+pub struct ReplicaCensus(BTreeMap<(BTreeSet<NodeId>, bool), u64>);
+
+impl ReplicaCensus {
+    /// Reads all recordings; `None` after a timeout. Blocks.
+    pub fn take(rows: &dyn RowsRead, now: TimeMs) -> Option<Self> {
+        let (mut census, began) = (Self::default(), Instant::now());
+        for (_, row) in scan_all(rows, Table::Recording, Vec::new(), None) {
+            if began.elapsed() > CENSUS_TIMEOUT {
+                return None;
+            }
+            // The holders of a new recording confirm their copies one after the other.
+            if let Some(row) = decode_row::<RecordingRow>(&row)
+                && row.archived().is_none()
+                && row
+                    .ended_at
+                    .is_some_and(|end| now.distance(end) >= 3 * RECORDING_SETTLED_MS)
+            {
+                *census.0.entry((row.copies, row.is_message)).or_default() += 1;
+            }
+        }
+        Some(census)
+    }
+
+    fn confined_to(&self, state: &State, zone: &str, voicemail: bool) -> u64 {
+        let confined = self.0.iter().filter(|((holders, is_voicemail), _)| {
+            let mut holders = holders
+                .iter()
+                .filter_map(|id| state.nodes.get(id))
+                .peekable();
+            *is_voicemail == voicemail
+                && holders.peek().is_some()
+                && holders.all(|node| node.zone() == Some(zone))
+        });
+        confined.map(|(_, recordings)| recordings).sum()
+    }
+}
+
+/// All zones, by name.
+pub fn zones(
+    state: &State,
+    members: &[Member],
+    census: Option<&ReplicaCensus>,
+    missing: &MissingFiles,
+) -> Vec<api::Zone> {
+    let names: BTreeSet<&str> = state.nodes.values().filter_map(NodeRow::zone).collect();
+    let voters = || members.iter().filter(|member| member.role == Role::Voter);
+    let view = |name: &str| {
+        let (inside, outside): (Vec<&NodeRow>, Vec<&NodeRow>) = state
+            .nodes
+            .values()
+            .partition(|node| node.zone() == Some(name));
+        let survives = |member: &&Member| {
+            matches!(member.liveness, Liveness::Alive { .. })
+                && outside
+                    .iter()
+                    .any(|node| node.up && node.id.0 == member.node)
+        };
+        let left = voters().filter(survives).count();
+        let is_stranded = |row: &&AddressRow| {
+            // With re-INVITE failover, phones and calls move to the survivors' own addresses.
+            let takes_over = |node: &&NodeRow| {
+                state.placement().can_serve(row, node)
+                    || node.is_serving() && state.may_be_barred(row.address)
+            };
+            row.holder.is_some() && !outside.iter().any(takes_over)
+        };
+        let stranded = state.addresses.values().filter(is_stranded);
+        api::Zone {
+            name: name.to_owned(),
+            nodes: inside.iter().map(|node| node.id.to_string()).collect(),
+            voters: count(voters().count()),
+            voters_left: count(left),
+            loses_quorum: left * 2 <= voters().count(),
+            addresses_at_risk: stranded.map(|row| row.address.to_string()).collect(),
+            recordings_at_risk: census.map(|census| census.confined_to(state, name, false)),
+            voicemails_at_risk: census.map(|census| census.confined_to(state, name, true)),
+            attachments_at_risk: confined_files(missing, &inside, &outside),
+        }
+    };
+    names.into_iter().map(view).collect()
+}
+
+/// Counts the files that all responding nodes outside a zone lack, except those that the zone lacks too.
+fn confined_files(
+    missing: &MissingFiles,
+    inside: &[&NodeRow],
+    outside: &[&NodeRow],
+) -> Option<u64> {
+    let lacked_by_all = |nodes: &[&NodeRow]| {
+        let lists = nodes
+            .iter()
+            .filter_map(|node| missing.get(&node.id).cloned());
+        lists.reduce(|all, one| &all & &one)
+    };
+    let (absent, lost) = (
+        lacked_by_all(outside)?,
+        lacked_by_all(inside).unwrap_or_default(),
+    );
+    Some(count(absent.difference(&lost).count()))
+}
+
+/// Preferred zones without effect, and failbacks that calls have delayed for long.
+pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
+    let mut found = Vec::new();
+    for row in state.sites.values() {
+        for (address, what) in strowger_site::zones::ineffective(state, &row.site) {
+            let next = "correct preferred_zones in the site file, or zone in the node files";
+            found.push(Finding::new(code::PREFERRED_ZONE, address, what, next).warning());
+        }
+    }
+    for (address, failback) in &state.meta.failbacks.pending {
+        if now.since(failback.due) >= OVERDUE_MS {
+            let call = state.failback_blockers(*address).next();
+            let call = call.map_or_else(|| "a call".to_owned(), |call| call.id.to_string());
+            let what =
+                format!("{address} has not returned to its preferred zone: {call} cannot move");
+            let next = "wait, or inspect the call with `strowger call show`";
+            found.push(Finding::new(code::FAILBACK_OVERDUE, *address, what, next).warning());
+        }
+    }
+    found
+}

@@ -1,0 +1,76 @@
+//! The preferred zones of service addresses.
+
+use std::net::IpAddr;
+
+use strowger_core::cluster::zone;
+use strowger_core::site::{FailoverMode, Site};
+use strowger_core::state::State;
+use strowger_platform::fault::OperatorError;
+
+use super::read::{Part, invalid_value, value_error};
+use super::words;
+
+/// Reads `preferred_zones`, after `service_addresses` and `takeover`.
+pub(super) fn read(site: &mut Site, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
+    for (address, name) in part.named_texts("preferred_zones")? {
+        if site.takeover == FailoverMode::Reinvite {
+            let what = "addresses do not move with takeover = \"reinvite\"";
+            return Err(value_error(what, "remove `preferred_zones`", address.place));
+        }
+        let parsed = address.value.parse::<IpAddr>().ok();
+        let Some(parsed) = parsed.filter(|one| site.service_addresses.contains(one)) else {
+            return Err(invalid_value(
+                &address,
+                "a service address",
+                "use one of `service_addresses`",
+            ));
+        };
+        if !zone::is_valid_name(&name.value) {
+            return Err(invalid_value(&name, "a valid zone", zone::NAME_RULE));
+        }
+        site.preferred_zones.insert(parsed, name.value);
+    }
+    Ok(())
+}
+
+/// The preferences without effect in this cluster, each with the reason. They are no errors, because a zone's nodes may
+/// join later.
+pub fn ineffective(state: &State, site: &Site) -> Vec<(IpAddr, String)> {
+    let known = state.serving_zones();
+    let problem = |(address, name): (&IpAddr, &String)| {
+        let primary = state.primary_address(*address);
+        let mut group = site
+            .preferred_zones
+            .iter()
+            .filter(|(one, _)| state.primary_address(**one) == primary);
+        let (leader, decisive) = site
+            .preferred_zones
+            .get_key_value(&primary)
+            .or_else(|| group.next())?;
+        let why = if known.is_empty() {
+            "no call-carrying node has a zone".to_owned()
+        } else if !known.contains(name.as_str()) {
+            format!(
+                "the call-carrying nodes are in {}",
+                words::list(known.iter())
+            )
+        } else if decisive != name {
+            format!("it moves with {leader}, which prefers \"{decisive}\"")
+        } else {
+            return None;
+        };
+        Some((
+            *address,
+            format!("{address} prefers zone \"{name}\", but {why}"),
+        ))
+    };
+    site.preferred_zones.iter().filter_map(problem).collect()
+}
+
+/// The same, for `site check` and `site apply`.
+pub fn warnings(state: &State, site: &Site) -> Vec<String> {
+    ineffective(state, site)
+        .into_iter()
+        .map(|(_, what)| what)
+        .collect()
+}
