@@ -8,7 +8,7 @@ use std::time::Duration;
 pub use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use strowger_core::call::LegTarget;
-use strowger_core::ids::{AgentId, CampaignName, Extension, NodeId, QueueName};
+use strowger_core::ids::{AgentId, CampaignName, Extension, NodeId, QueueName, TrunkName};
 use strowger_core::ports::IncarnationNumber;
 use strowger_core::state::{SharedState, State, TenantKey};
 use strowger_core::time::TimeMs;
@@ -55,7 +55,7 @@ pub trait Effects: Send + Sync + 'static {
     fn send_options(
         &self,
         contacts: Vec<(IpAddr, LegTarget)>,
-        outbound_proxy: Option<String>,
+        trunk: Option<TenantKey<TrunkName>>,
     ) -> BoxFuture<'_, u16>;
     /// Maintains a registration and proposes its status. After `unregister` it removes the binding and returns.
     fn register(

@@ -47,7 +47,7 @@ pub(crate) enum Target {
 struct Plan {
     interval: Duration,
     contacts: Vec<(IpAddr, LegTarget)>,
-    outbound_proxy: Option<String>,
+    trunk: Option<TenantKey<TrunkName>>,
     /// The latest registration; 0 for a fixed device.
     registered_at: TimeMs,
 }
@@ -61,7 +61,7 @@ impl Target {
             (seconds > 0).then_some(Plan {
                 interval,
                 contacts,
-                outbound_proxy: None,
+                trunk: None,
                 registered_at,
             })
         };
@@ -123,8 +123,8 @@ impl Target {
             Self::Destination(key, uri) => {
                 let spec = state.site(&key.0)?.trunks.get(&key.1)?;
                 Some(Plan {
-                    outbound_proxy: spec.outbound_proxy.clone(),
-                    ..fixed(spec.qualify_s, uri, state.registration_address(key))?
+                    trunk: Some(key.clone()),
+                    ..fixed(spec.qualify_s, uri, state.trunk_anchor(key))?
                 })
             }
         }
@@ -228,7 +228,7 @@ async fn run(
             let sent = plan()?;
             let status = context
                 .effects
-                .send_options(sent.contacts, sent.outbound_proxy)
+                .send_options(sent.contacts, sent.trunk)
                 .await;
             // A timeout proves nothing without the lease, or if the phone has registered meanwhile.
             let is_valid = is_reachable(status) || plan()?.registered_at == sent.registered_at;

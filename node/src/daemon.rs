@@ -4,7 +4,7 @@
 //! then telephony (which binds no address before the committed state says so), then the HTTP
 //! interface. They stop in the opposite order, after leadership was handed over.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,11 +18,11 @@ use strowger_actors::wake::WakeHub;
 use strowger_cluster::identity::Identity;
 use strowger_cluster::{Cluster, ClusterConfig, FenceReason, Liveness, Role, Timing, repair};
 use strowger_core::call::quality::LiveQuality;
-use strowger_core::ids::{LegId, NodeId, RecordingId};
+use strowger_core::ids::{LegId, NodeId, RecordingId, TrunkName};
 use strowger_core::ports::Machine;
 use strowger_core::site::Site;
 use strowger_core::state::engine::machine::{encode_step, is_proposer_local};
-use strowger_core::state::{ExchangeMachine, SharedState};
+use strowger_core::state::{ExchangeMachine, SharedState, TenantKey};
 use strowger_crm::{connector, segmentation, sync};
 use strowger_cti::{Feed, Handlers};
 use strowger_http::api;
@@ -184,6 +184,14 @@ impl NodeFacade for Calls {
     fn resolved_addresses(&self, uri: &str) -> Vec<String> {
         let reached = self.0.shared().families();
         self.0.shared().names.display_addresses(uri, reached)
+    }
+
+    fn unreachable_trunks(&self, site: &Site) -> BTreeMap<TrunkName, String> {
+        self.0.shared().unreachable_trunks(site)
+    }
+
+    fn registered_address(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
+        self.0.shared().registered_address(trunk)
     }
 
     fn port_forwards(&self, site: &Site) -> Vec<String> {

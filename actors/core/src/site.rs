@@ -40,6 +40,7 @@ mod sms;
 mod stream;
 mod transcription;
 mod trunk;
+mod voice_network;
 mod voicemail;
 mod webhook;
 
@@ -98,6 +99,7 @@ pub use self::trunk::{
     Account, CallerId, DialFormat, FromUserMode, TrunkAuth, TrunkDtmfMode, TrunkSpec,
     WeightedEntry, uri_at,
 };
+pub use self::voice_network::NetworkSpec;
 pub use self::voicemail::{MailboxOwner, MailboxSpec, Mailboxes};
 pub use self::webhook::WebhookSpec;
 use crate::acd::skill::SkillRule;
@@ -626,6 +628,9 @@ pub struct Site {
     /// The hold-down before a failback, if not the default.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub failback_ms: Option<u64>,
+    /// Declared networks by name. Without any, they are inferred from the hosts' subnets.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub networks: BTreeMap<String, NetworkSpec>,
     /// Extensions by number.
     pub extensions: BTreeMap<Extension, ExtensionSpec>,
     /// Extensions that were imported and are not in the site's text. They stay when another text is

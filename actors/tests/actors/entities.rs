@@ -79,7 +79,11 @@ impl Effects for Node {
     }
     fn send(&self, _: NodeId, _: &Envelope) {}
     fn set_alarm(&self, _: &str, _: &Alarm, _: bool) {}
-    fn send_options(&self, _: Vec<(IpAddr, LegTarget)>, _: Option<String>) -> BoxFuture<'_, u16> {
+    fn send_options(
+        &self,
+        _: Vec<(IpAddr, LegTarget)>,
+        _: Option<TenantKey<strowger_core::ids::TrunkName>>,
+    ) -> BoxFuture<'_, u16> {
         let (responder, response) = oneshot::channel();
         self.probes.send(responder).expect("the test runs");
         Box::pin(async { response.await.expect("a response") })

@@ -41,6 +41,9 @@ pub struct Trunk {
     /// The failure that holds its circuit breaker open; `null` while the breaker is closed.
     #[serde(default)]
     pub breaker: Option<String>,
+    /// Why no service address reaches it from the responding node; absent if one does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unreachable: Option<String>,
     /// Channels seized so far.
     pub seized: u64,
     /// Total calls rejected by the channel limit, the CPS limit or the carrier.

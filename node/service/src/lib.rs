@@ -26,7 +26,7 @@ pub mod site;
 pub mod statistics;
 pub mod view;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -40,9 +40,9 @@ use strowger_actors::placement::ActorId;
 use strowger_analytics::Analytics;
 use strowger_cluster::Cluster;
 use strowger_core::call::quality::LiveQuality;
-use strowger_core::ids::{BlobId, LegId, NodeId, RecordingId, TenantId};
+use strowger_core::ids::{BlobId, LegId, NodeId, RecordingId, TenantId, TrunkName};
 use strowger_core::site::Site;
-use strowger_core::state::{SharedState, State};
+use strowger_core::state::{SharedState, State, TenantKey};
 use strowger_core::time::TimeMs;
 use strowger_lookup::Lookups;
 use strowger_platform::alarms::NodeAlarms;
@@ -135,6 +135,18 @@ pub trait NodeFacade: Send + Sync + 'static {
     fn resolved_addresses(&self, uri: &str) -> Vec<String> {
         let _ = uri;
         Vec::new()
+    }
+
+    /// A warning for each trunk of this site that no service address reaches from this node.
+    fn unreachable_trunks(&self, site: &Site) -> BTreeMap<TrunkName, String> {
+        let _ = site;
+        BTreeMap::new()
+    }
+
+    /// The service address that a trunk registers, if that depends on this node's routes.
+    fn registered_address(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
+        let _ = trunk;
+        None
     }
 
     /// The forwards that the router in front of this site needs, in words.

@@ -73,6 +73,9 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
         &public(new),
         |spec| fields(&[public::PUBLIC], spec),
     );
+    map(all, "network", &before.networks, &new.networks, |spec| {
+        fields(&[super::network::NETWORK], spec)
+    });
     let extensions = map(
         all,
         "extension",

@@ -48,6 +48,7 @@ mod look_up;
 mod mailbox;
 pub mod mistakes;
 mod naming;
+mod network;
 mod night_mode;
 mod own_crm;
 mod paging;

@@ -373,7 +373,7 @@ pub(super) fn read_site(
     let (targets, canaries) = (parts("target")?, parts("canary")?);
     let languages = parts("language")?;
     let (scorecards, sampling) = (parts("scorecard")?, parts("sampling")?);
-    let chats = parts("chat")?;
+    let (chats, networks) = (parts("chat")?, parts("network")?);
     let faxes = parts("fax")?;
     let (bots, streams) = (parts("bot")?, parts("stream")?);
     let (outcomes, guides) = (parts("outcome")?, parts("script")?);
@@ -419,6 +419,7 @@ pub(super) fn read_site(
     let read = reading.whole(cluster, tenant, &place);
     reading.noted.add_section_result("tenant", None, read);
     reading.read_sections("public", public.into_iter().collect(), SiteReader::public);
+    reading.read_sections("network", networks, SiteReader::network);
     reading.read_sections("language", languages, SiteReader::language);
     reading.read_sections("web", web.into_iter().collect(), SiteReader::web);
     reading.read_sections("turn", turn, SiteReader::turn);

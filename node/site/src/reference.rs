@@ -73,6 +73,13 @@ fn build() -> Reference {
     );
     section(
         into,
+        "[[network]]",
+        "A [separate network](../operators/networks.md), such as a carrier circuit.",
+        &[super::network::NETWORK],
+        &Default::default(),
+    );
+    section(
+        into,
         "[public]",
         "A NAT router in front of all service addresses. Omit it if carriers reach them directly. \
          See [NAT](../operators/nat.md).",

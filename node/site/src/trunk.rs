@@ -67,6 +67,7 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         "[outbound calls per second](../operators/carrier-outages.md#outbound-call-rate) across the cluster; further ones wait; 0 = no limit",
         |trunk| &mut trunk.cps_out,
     ).since(3),
+    super::network::TRUNK_NETWORK,
     TrunkKey::seconds(
         "failover_s",
         "3",

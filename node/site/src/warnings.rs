@@ -176,7 +176,8 @@ fn incomplete(site: &Site) -> Vec<String> {
 /// IPv4 addresses that no IPv6 address accompanies. Calls there have no address of ours for the sound of a phone
 /// that has only IPv6.
 fn unaccompanied(site: &Site) -> Option<String> {
-    let all = &site.service_addresses;
+    let networks = site.addresses_by_network();
+    let all = networks.first()?;
     let led: BTreeSet<IpAddr> = dual_stack_pairs(all).map(|(_, lead)| lead).collect();
     let alone = all
         .iter()

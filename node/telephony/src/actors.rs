@@ -14,7 +14,7 @@ use strowger_actors::trunk::Registration;
 use strowger_actors::wake::WakeHub;
 use strowger_core::call::LegTarget;
 use strowger_core::encoding;
-use strowger_core::ids::{AgentId, CampaignName, NodeId, QueueName};
+use strowger_core::ids::{AgentId, CampaignName, NodeId, QueueName, TrunkName};
 use strowger_core::outbound::rules::dialer::next_task_due;
 use strowger_core::state::TenantKey;
 use strowger_core::time::TimeMs;
@@ -154,11 +154,9 @@ impl Effects for NodeEffects {
     fn send_options(
         &self,
         contacts: Vec<(IpAddr, LegTarget)>,
-        outbound_proxy: Option<String>,
+        trunk: Option<TenantKey<TrunkName>>,
     ) -> BoxFuture<'_, u16> {
-        Box::pin(async move {
-            options::probe_all(&self.shared, &contacts, outbound_proxy.as_deref()).await
-        })
+        Box::pin(async move { options::probe_all(&self.shared, &contacts, trunk.as_ref()).await })
     }
 
     fn register(

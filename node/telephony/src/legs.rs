@@ -110,6 +110,7 @@ pub struct LegTable {
 /// One leg.
 pub(super) struct LegEntry {
     call: CallId,
+    /// The service address that faces the far end.
     address: IpAddr,
     incoming: bool,
     /// When it was made here.

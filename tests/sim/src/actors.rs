@@ -62,7 +62,11 @@ impl Effects for SimEffects {
     }
 
     /// While there are faults, one probe in ten is lost.
-    fn send_options(&self, _: Vec<(IpAddr, LegTarget)>, _: Option<String>) -> BoxFuture<'_, u16> {
+    fn send_options(
+        &self,
+        _: Vec<(IpAddr, LegTarget)>,
+        _: Option<TenantKey<strowger_core::ids::TrunkName>>,
+    ) -> BoxFuture<'_, u16> {
         let mut world = self.lived.sim.world();
         let (status, ms) = if !world.calm && world.chance.once_in(100) {
             (408, 1_500)

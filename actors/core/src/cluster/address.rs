@@ -11,6 +11,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::host::{AddressBarReason, DiskStatus, HostReport};
+use super::network::GroupMembership;
 use crate::ids::NodeId;
 use crate::operations::condition::NodeAlarm;
 use crate::time::TimeMs;
@@ -89,11 +90,31 @@ pub struct AddressRow {
     /// Why its holder does not serve it at present. The holder keeps it because no other node can
     /// have it.
     pub trouble: Option<AddressBarReason>,
-    /// The IPv4 address that this IPv6 address accompanies: it goes wherever that one goes. Calls
-    /// belong to the IPv4 address, whichever of the two their parties use. `None` for an address
-    /// that goes its own way.
+    /// The address that this one moves with: the lead of its group, or the IPv4 address of a dual-stack pair.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub follows: Option<IpAddr>,
+    /// Its planned group; `None` on a site that never had several networks.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub membership: Option<GroupMembership>,
+}
+
+impl AddressRow {
+    /// The lead of its planned group, which may be itself.
+    pub fn lead(&self) -> IpAddr {
+        self.membership
+            .map_or(self.follows, |member| member.lead)
+            .unwrap_or(self.address)
+    }
+
+    /// The index of its network.
+    pub fn network(&self) -> u32 {
+        self.membership.map_or(0, |member| member.network)
+    }
+
+    /// True if the holder of `lead` should hold this address too, by the plan or the current placement.
+    pub fn is_member_of(&self, lead: IpAddr) -> bool {
+        self.lead() == lead || self.follows == Some(lead)
+    }
 }
 
 /// The address that each IPv6 service address accompanies: the first one the first IPv4 address, the

@@ -4,6 +4,7 @@ pub mod address;
 pub mod clock;
 pub mod host;
 pub mod meta;
+pub mod network;
 pub mod orphaned_leg;
 pub mod placement;
 pub mod rules;

@@ -166,6 +166,9 @@ pub struct TrunkSpec {
     /// Outbound calls that may begin within any second; 0 = no limit.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub cps_out: u32,
+    /// The network whose service addresses it uses; `None` = by route.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub network: Option<String>,
     /// How long a destination may say nothing at all before the next one is tried, ms.
     #[default(3_000)]
     pub failover_ms: u64,

@@ -432,26 +432,6 @@ impl State {
         self.addresses.get(&address).and_then(|row| row.holder)
     }
 
-    /// The service address to which the calls at this one belong: the one that it accompanies, or
-    /// itself.
-    pub fn primary_address(&self, address: IpAddr) -> IpAddr {
-        let row = self.addresses.get(&address);
-        row.and_then(|row| row.follows).unwrap_or(address)
-    }
-
-    /// The address at which the holder of a service address speaks with a far end of this one's
-    /// family: that address itself, or the one that accompanies it. `None` if there is none, or the
-    /// holder cannot have it.
-    pub fn local_address_for(&self, address: IpAddr, far: IpAddr) -> Option<IpAddr> {
-        if address.is_ipv4() == far.is_ipv4() {
-            return Some(address);
-        }
-        let holder = self.holder(address)?;
-        let mut rows = self.addresses.values();
-        let own = rows.find(|row| row.follows == Some(address) && row.holder == Some(holder));
-        own.map(|row| row.address)
-    }
-
     /// When the next deadline is due.
     pub fn next_deadline(&self) -> Option<TimeMs> {
         self.deadlines.first().map(|(due, _)| *due)

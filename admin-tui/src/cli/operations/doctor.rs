@@ -3,6 +3,7 @@
 pub mod audio;
 mod connectors;
 mod continuous_backup;
+mod networks;
 pub mod reachability;
 mod reporting;
 mod scrub;
@@ -114,6 +115,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
     checks.extend(continuous_backup::run(&cluster, &overview.alarms, &zone));
     if let Some(trunks) = visible(session, ops::trunk_list())? {
         checks.push(trunks_work(&trunks, &overview.alarms).needs_quorum(&overview.alarms));
+        checks.extend(networks::run(session));
     }
     if let Some(extensions) = visible(session, ops::extension_list())? {
         checks.push(phones_log_in(&extensions, &overview.alarms).needs_quorum(&overview.alarms));

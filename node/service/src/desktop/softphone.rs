@@ -140,9 +140,12 @@ impl NodeContext {
     /// others are left out, since the policy of a page cannot name them.
     fn internal_servers(&self) -> Vec<String> {
         let state = self.state.read();
-        let rows = state.addresses.values().filter(|row| row.follows.is_none());
+        let rows = state
+            .addresses
+            .values()
+            .filter(|row| row.address.is_ipv4() || row.lead().is_ipv6());
         let mut rows: Vec<_> = rows.collect();
-        rows.sort_unstable_by_key(|row| (row.place, row.address));
+        rows.sort_unstable_by_key(|row| (row.network(), row.place, row.address));
         let ports = self.page_phones.ports();
         rows.iter().map(|row| server(row.address, ports)).collect()
     }

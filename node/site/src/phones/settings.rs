@@ -226,10 +226,14 @@ impl Settings {
     }
 }
 
-/// The service addresses in the order in which a phone is to use them. Each phone begins with
+/// The default network's addresses in the order in which a phone is to use them. Each phone begins with
 /// another one, so that the nodes share the phones. Where there are IPv4 addresses, phones get these.
 pub fn servers(site: &Site, phone: Mac) -> impl Iterator<Item = IpAddr> {
-    let all = &site.service_addresses;
+    let all = site
+        .addresses_by_network()
+        .into_iter()
+        .next()
+        .unwrap_or_default();
     let has_v4 = all.iter().any(IpAddr::is_ipv4);
     let addresses = all.iter().copied();
     let addresses: Vec<IpAddr> = addresses.filter(|one| one.is_ipv4() == has_v4).collect();

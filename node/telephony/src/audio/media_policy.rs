@@ -34,7 +34,7 @@ pub struct MediaPolicy {
 }
 
 impl MediaPolicy {
-    /// The terms for a far end at `host`, which is reached over this trunk or is a phone.
+    /// The terms for a far end at `host`, which is reached over this trunk or is a phone. `address` is the leg's own.
     pub fn new(
         shared: &Shared,
         call: CallId,
@@ -48,7 +48,7 @@ impl MediaPolicy {
         };
         Self {
             call,
-            address: shared.local_address_for(address, host).unwrap_or(address),
+            address,
             seen_as: shared.advertised_address(host, address),
             codecs,
             usual: usual(trunk.is_some()),

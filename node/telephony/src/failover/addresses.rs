@@ -578,10 +578,8 @@ pub async fn find_conflict(shared: &Shared, addresses: &[IpAddr]) -> Option<(IpA
 fn keep_ports(shared: &Shared, address: IpAddr) {
     let checkpoints: Vec<(LegId, Vec<u8>)> = {
         let state = shared.state.read();
-        // It may have calls of its own from before it began to accompany another one.
-        let own = [address, state.primary_address(address)];
         let calls = state.calls.values();
-        let calls = calls.filter(|call| own.contains(&call.address));
+        let calls = calls.filter(|call| state.moves_with(address, call.address));
         let calls = calls.filter(|call| !shared.legs.is_prewarm_current(call));
         let legs = calls.flat_map(|call| &call.legs);
         let legs = legs.filter(|leg| leg.is_live());

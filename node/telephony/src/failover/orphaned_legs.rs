@@ -80,7 +80,11 @@ pub fn end_due_legs(shared: &Arc<Shared>) -> bool {
         });
         let mut rows = Vec::new();
         for (row, address) in mine {
-            if bound.contains(&address) && rows.len() < TOLD_AT_ONCE {
+            let is_bound = bound.contains(&address)
+                && state
+                    .group_members(address)
+                    .all(|member| bound.contains(&member.address) || member.trouble.is_some());
+            if is_bound && rows.len() < TOLD_AT_ONCE {
                 rows.push((row.clone(), address));
             } else {
                 more = true;
@@ -196,7 +200,7 @@ fn cancel(shared: &Arc<Shared>, row: &OrphanedLegRow, address: IpAddr, connectio
     let draw = carrier::draw(shared, trunk.as_ref(), row.call);
     let flows = match target.flow.as_ref().filter(|_| connection.is_some()) {
         Some(registered) => vec![to_sip_flow(registered)],
-        None => legs.flows(row.address, target, &uri, draw),
+        None => legs.flows((row.address, trunk.as_ref()), target, &uri, draw),
     };
     let seen_as = shared.advertised_address_over(&flows, row.address);
     let mut way = InviteRoute::new(uri, flows, route_set(target), seen_as);

@@ -209,7 +209,7 @@ pub fn forward_to_holder(shared: &Shared, flow: Flow, bytes: Bytes) -> bool {
             let mut own = endpoint.bound_addresses().into_iter();
             let own = own.find(|own| own.is_ipv4() == flow.remote.is_ipv4());
             own.is_some_and(|own| {
-                let local = SocketAddr::new(own, flow.local.port());
+                let local = SocketAddr::new(shared.address_facing(own, &flow), flow.local.port());
                 endpoint.send_raw(&Flow { local, ..flow }, &bytes)
             })
         }),

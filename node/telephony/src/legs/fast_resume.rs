@@ -129,7 +129,14 @@ impl NodeLegs {
     }
 
     fn await_address(&self, address: IpAddr, began: Instant) {
-        while !self.is_bound(address) && began.elapsed() < ADDRESS_AWAITED {
+        let group: Vec<IpAddr> = self
+            .shared
+            .state
+            .read()
+            .group_members(address)
+            .map(|row| row.address)
+            .collect();
+        while !group.iter().all(|one| self.is_bound(*one)) && began.elapsed() < ADDRESS_AWAITED {
             std::thread::sleep(ADDRESS_LOOK);
         }
     }
@@ -200,6 +207,12 @@ impl NodeLegs {
 /// announced only then: until the announcement, phones send to the last holder's machine, and its kernel may still
 /// relay their sound. A silent node has probably lost its power, so then this ends at once.
 pub(crate) async fn wait_resumed(shared: Arc<Shared>, address: IpAddr, epoch: u32) {
+    let (address, epoch) = {
+        let state = shared.state.read();
+        let lead = state.addresses.get(&state.primary_address(address));
+        lead.filter(|lead| lead.address != address)
+            .map_or((address, epoch), |lead| (lead.address, lead.epoch))
+    };
     let has_come = |call: &CallRow| (call.address, call.address_epoch) == (address, epoch);
     let is_talk = |call: &CallRow| call.moved && has_come(call) && bridged_pair(call).is_some();
     if shared.legs.foresight.follows_heartbeat_loss()

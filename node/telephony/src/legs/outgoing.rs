@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use strowger_actors::ports::LegEvent;
 use strowger_core::call::{CallRow, Cause, Codec, FlowRef, LegRole, LegRow, LegTarget, Transport};
-use strowger_core::ids::LegId;
+use strowger_core::ids::{LegId, TrunkName};
 use strowger_core::site::EncryptionPolicy;
-use strowger_core::state::State;
+use strowger_core::state::{State, TenantKey};
 use strowger_media::{MediaWorkload, PortPriority};
 use strowger_sip::leg::{InviteSpec, Leg, early_media_supported};
 use strowger_sip::message::{HeaderName, NameAddr, Uri};
@@ -40,6 +40,9 @@ use crate::trunk::routing;
 const RUNG_MAX: Duration = Duration::from_secs(2);
 /// How often it is checked whether that is over.
 const RUNG_LOOK: Duration = Duration::from_millis(10);
+
+/// What selects the source address of a request: its call's anchor, and its trunk.
+type Origin<'a> = (IpAddr, Option<&'a TenantKey<TrunkName>>);
 
 /// The path on which a phone registered, in the form that the SIP crate uses.
 pub(crate) fn to_sip_flow(flow: &FlowRef) -> Flow {
@@ -283,7 +286,7 @@ impl NodeLegs {
             return Err(Cause::UNENCRYPTED);
         }
         let caller = call.caller().map(|row| row.id);
-        let address = call.address;
+        let address = shared.address_facing(call.address, &flow);
         let role = call
             .leg(leg)
             .map_or(&LegRole::Caller, LegRow::transport_role);
@@ -443,7 +446,7 @@ impl NodeLegs {
         let unreachable = no_way(trunk.is_some(), target);
         let draw = carrier::draw(&self.shared, trunk.as_ref(), call.id);
         let place = bindings::current_target(&self.shared.state.read(), call, leg, target);
-        let flows = self.flows(call.address, &place, &uri, draw);
+        let flows = self.flows((call.address, trunk.as_ref()), &place, &uri, draw);
         let seen_as = self.shared.advertised_address_over(&flows, call.address);
         let mut way = InviteRoute::new(uri, flows, route_set(target), seen_as);
         if let Some(trunk) = trunk {
@@ -481,7 +484,7 @@ impl NodeLegs {
     /// which `draw` orders.
     pub(crate) fn flows(
         &self,
-        address: IpAddr,
+        (address, trunk): Origin<'_>,
         target: &LegTarget,
         uri: &Uri,
         draw: u64,
@@ -494,7 +497,7 @@ impl NodeLegs {
             is_proxy: proxy.is_some(),
         };
         let Some(registered) = &target.flow else {
-            return flows_to(&self.shared, hop.uri, address, draw);
+            return flows_to(&self.shared, hop.uri, (address, trunk), draw);
         };
         if registered.transport != Transport::Udp && self.connected(registered) {
             return vec![to_sip_flow(registered)];
@@ -506,8 +509,7 @@ impl NodeLegs {
         let is_trunk = hosts.any(|host| is_trunk_host(&self.shared, host));
         let address = self
             .shared
-            .local_address_for(address, host)
-            .unwrap_or(address);
+            .address_facing(address, &to_sip_flow(registered));
         let flow = to_registered(registered, &hop, is_trunk, address, self.shared.ports);
         flow.into_iter().collect()
     }
@@ -590,10 +592,15 @@ pub(super) fn undelivered_cause(shared: &Shared, leg: LegId) -> Cause {
 }
 
 /// The paths from a service address to the host of a URI, the best first.
-pub(crate) fn flows_to(shared: &Shared, uri: &Uri, from: IpAddr, draw: u64) -> Vec<Flow> {
+pub(crate) fn flows_to(
+    shared: &Shared,
+    uri: &Uri,
+    (from, trunk): Origin<'_>,
+    draw: u64,
+) -> Vec<Flow> {
     let remotes = shared.names.remotes(uri, shared.families_at(from), draw);
     let flow = |to: dns::ResolvedAddress| {
-        let from = shared.local_address_for(from, to.address.ip())?;
+        let from = shared.source_address(from, to.address.ip(), trunk)?;
         Some(new_flow(to.protocol, from, to.address, shared.ports))
     };
     remotes.into_iter().filter_map(flow).collect()

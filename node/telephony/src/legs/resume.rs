@@ -73,7 +73,7 @@ pub(super) struct StoredDialog {
     epoch: u32,
     /// The encryption that the row knows of.
     encryption: SrtpCheckpoint,
-    /// The service address of its call, in the family of its far end.
+    /// The service address that faces its far end.
     pub(super) face: IpAddr,
 }
 
@@ -222,8 +222,7 @@ impl NodeLegs {
         let known = Checkpoint::decode_with_srtp(bytes, &shared.vault);
         let (mut checkpoint, encryption) =
             known.ok_or_else(|| unusable("no readable checkpoint"))?;
-        let face = shared.local_address_for(call.address, checkpoint.flow().remote.ip());
-        let face = face.unwrap_or(call.address);
+        let face = self.resumed_address(call, &checkpoint);
         let is_doomed = |address: IpAddr| match when {
             ResumeTiming::BeforeDeathOf(node) => shared.state.read().holder(address) == Some(node),
             ResumeTiming::Patiently | ResumeTiming::Finally => false,
@@ -234,7 +233,7 @@ impl NodeLegs {
         }
         // Asked first, since the death may be applied at any moment.
         let way = checkpoint.flow().local.ip();
-        let is_way_doomed = way != face && is_doomed(way);
+        let is_way_doomed = !shared.moves_with(way, face) && is_doomed(way);
         let stays = row.epochs > 0 && self.is_served(checkpoint.flow().local.ip());
         if !stays {
             self.relocate(&mut checkpoint, call.address);
@@ -255,7 +254,7 @@ impl NodeLegs {
         let incoming = row.target.is_none() && !was_redialled;
         // Above every epoch under which an earlier owner has signalled for the leg.
         let epoch = call.epoch.saturating_add(row.epochs);
-        let entry = LegEntry::new(call.id, call.address, incoming, Offer::default());
+        let entry = LegEntry::new(call.id, face, incoming, Offer::default());
         let mut entry = Box::new(entry);
         entry.sip_call_id.clone_from(&row.sip_call_id);
         if let Some(endpoint) = shared.endpoint() {
@@ -276,12 +275,7 @@ impl NodeLegs {
         if entry.answered {
             let trunk = State::trunk_of(call, row);
             let secure = shared.state.read().leg_security(call, row);
-            let terms = MediaPolicy::new(
-                shared,
-                call.id,
-                (call.address, entry.far.host),
-                trunk.as_ref(),
-            );
+            let terms = MediaPolicy::new(shared, call.id, (face, entry.far.host), trunk.as_ref());
             let terms = terms.with_srtp(secure);
             let (place, patient) = ((&terms, entry.far), when != ResumeTiming::Finally);
             let mut session = self.session_of(place, leg, &signalling, &said, patient)?;
@@ -305,6 +299,16 @@ impl NodeLegs {
             face,
         });
         Ok(ResumedLeg { entry, dialog })
+    }
+
+    /// The address of a resumed leg: that in its SDP if it has come along, since the groups may have changed meanwhile.
+    fn resumed_address(&self, call: &CallRow, checkpoint: &Checkpoint) -> IpAddr {
+        let shared = &self.shared;
+        let is_grouped = shared.state.read().has_groups();
+        let ours = checkpoint.local_sdp().filter(|_| is_grouped);
+        ours.and_then(|ours| shared.audio_address(&sdp::parse(ours).ok()?))
+            .filter(|known| shared.moves_with(*known, call.address))
+            .unwrap_or_else(|| shared.address_facing(call.address, &checkpoint.flow()))
     }
 
     /// True if messages can leave from this service address.
@@ -492,17 +496,13 @@ impl NodeLegs {
     /// third address of ours (at which the phone registered) stays as long as a node holds that
     /// address.
     pub(crate) fn flow_after_move(&self, flow: Flow, old: IpAddr, new: IpAddr) -> Flow {
-        let (local, far) = (flow.local.ip(), flow.remote.ip());
-        let face = |ours: IpAddr| self.shared.local_address_for(ours, far).unwrap_or(ours);
-        let (old, new) = (face(old), face(new));
-        let stays = if local == old {
-            old == new
-        } else {
-            self.is_served(local)
-        };
-        if stays {
+        let (shared, local) = (&self.shared, flow.local.ip());
+        if shared.moves_with(local, new)
+            || (!shared.moves_with(local, old) && self.is_served(local))
+        {
             return flow;
         }
+        let new = shared.address_facing(new, &flow);
         let mut flow = flow;
         flow.local.set_ip(new);
         flow.local.set_port(self.shared.ports.port(flow.protocol));

@@ -28,24 +28,10 @@ impl IpFamilies {
 }
 
 impl Shared {
-    /// The address at which the far end at `host` is spoken to, in a call that belongs to `address`. `None`
-    /// if this node has none of its family.
-    pub fn local_address_for(&self, address: IpAddr, host: IpAddr) -> Option<IpAddr> {
-        let host = host.to_canonical();
-        if address.is_ipv4() == host.is_ipv4() {
-            return Some(address);
-        }
-        self.state.read().local_address_for(address, host)
-    }
-
-    /// The address to which calls belong that come to this one.
-    pub fn primary_address(&self, address: IpAddr) -> IpAddr {
-        self.state.read().primary_address(address)
-    }
-
     /// The families of hosts that are reached in calls that belong to this address.
     pub fn families_at(&self, address: IpAddr) -> IpFamilies {
-        let has = |host: IpAddr| self.local_address_for(address, host).is_some();
+        let state = self.state.read();
+        let has = |host: IpAddr| state.local_address_for(address, host).is_some();
         IpFamilies {
             four: has(Ipv4Addr::UNSPECIFIED.into()),
             six: has(Ipv6Addr::UNSPECIFIED.into()),

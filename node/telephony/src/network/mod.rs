@@ -1,5 +1,7 @@
-//! SIP transports, NAT and dual-stack addressing.
+//! SIP transports, NAT, dual stack and source address selection.
 
 pub mod dual_stack;
 pub mod nat;
+mod reachability;
+mod selection;
 pub mod transports;

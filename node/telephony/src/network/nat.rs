@@ -74,7 +74,6 @@ pub fn apply_config(shared: &Shared) {
 impl Shared {
     /// A service address as the far end at `host` knows it.
     pub fn advertised_address(&self, host: IpAddr, address: IpAddr) -> IpAddr {
-        let address = self.local_address_for(address, host).unwrap_or(address);
         let ours = SocketAddr::new(address, 0);
         let endpoint = self.endpoint();
         endpoint.map_or(address, |endpoint| {
@@ -82,11 +81,11 @@ impl Shared {
         })
     }
 
-    /// The same for the far end to which these paths lead.
+    /// The same for the far end to which these paths lead, in a call at `address`.
     pub fn advertised_address_over(&self, flows: &[Flow], address: IpAddr) -> IpAddr {
         let first = flows.first();
         first.map_or(address, |flow| {
-            self.advertised_address(flow.remote.ip(), address)
+            self.advertised_address(flow.remote.ip(), self.address_facing(address, flow))
         })
     }
 

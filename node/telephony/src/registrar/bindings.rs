@@ -336,6 +336,7 @@ mod tests {
             barred: BTreeMap::new(),
             trouble: None,
             follows: None,
+            membership: None,
         });
         state.registrations.insert(RegistrationRow {
             tenant: "t".into(),

@@ -169,6 +169,7 @@ mod tests {
             barred: BTreeMap::new(),
             trouble: None,
             follows: None,
+            membership: None,
         });
         for extension in extensions {
             let phone = Binding {

@@ -642,6 +642,7 @@ async fn commit(
             invite.trying();
             let sink = leg_events::sink(&shared, leg);
             let offered = (admitted.offer, kept);
+            let address = shared.address_facing(address, &invite.flow());
             shared
                 .legs
                 .insert_incoming(leg, call, address, far, offered);

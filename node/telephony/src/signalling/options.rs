@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use strowger_actors::probe::is_reachable;
 use strowger_core::call::LegTarget;
+use strowger_core::ids::TrunkName;
+use strowger_core::state::TenantKey;
 use strowger_sip::message::{HeaderName, Method, Uri, format_host, new_request};
 use strowger_sip::transport::{Flow, connection_error};
 
 use crate::Shared;
 use crate::legs::{NodeLegs, route_set};
-use crate::trunk::routing::loose_route;
+use crate::trunk::routing::{loose_route, outbound_proxy};
 
 /// SIP retransmits the request twice within this time.
 const TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -21,16 +23,18 @@ const TIMEOUT: Duration = Duration::from_millis(1_500);
 pub(crate) async fn probe_all(
     shared: &Arc<Shared>,
     targets: &[(IpAddr, LegTarget)],
-    outbound_proxy: Option<&str>,
+    trunk: Option<&TenantKey<TrunkName>>,
 ) -> u16 {
-    let proxy = outbound_proxy.and_then(Uri::parse);
+    let proxy = trunk.and_then(|(tenant, name)| {
+        outbound_proxy(shared.state.read().site(tenant)?.trunks.get(name)?)
+    });
     let mut asking = tokio::task::JoinSet::new();
     let legs = NodeLegs::new(Arc::clone(shared));
     for (address, target) in targets {
         let Some(uri) = Uri::parse(&target.uri) else {
             continue;
         };
-        for flow in legs.flows(*address, target, proxy.as_ref().unwrap_or(&uri), 0) {
+        for flow in legs.flows((*address, trunk), target, proxy.as_ref().unwrap_or(&uri), 0) {
             let (shared, mut route) = (Arc::clone(shared), route_set(target).to_vec());
             route.extend(proxy.as_ref().map(loose_route));
             let uri = uri.clone();

@@ -278,7 +278,7 @@ impl InviteRoute {
             .site(&trunk.0)
             .and_then(|site| routing::outbound_proxy(site.trunks.get(&trunk.1)?));
         if let Some(proxy) = &proxy {
-            self.flows = flows_to(shared, proxy, from, draw);
+            self.flows = flows_to(shared, proxy, (from, Some(trunk)), draw);
             self.route = vec![routing::loose_route(proxy)];
             self.host = format_host(shared.advertised_address_over(&self.flows, from));
         }
@@ -326,7 +326,7 @@ impl InviteRoute {
             let flows = flows_to(
                 shared,
                 &first.uri,
-                address,
+                (address, Some(trunk)),
                 registration_srv_seed(shared, trunk),
             );
             if !flows.is_empty() {
@@ -336,7 +336,8 @@ impl InviteRoute {
         }
         shared.names.prefer(registration.server, &mut self.flows);
         for flow in &mut self.flows {
-            let ours = registered.and_then(|ours| shared.local_address_for(ours, flow.remote.ip()));
+            let ours = registered
+                .and_then(|ours| shared.source_address(ours, flow.remote.ip(), Some(trunk)));
             flow.local.set_ip(ours.unwrap_or(flow.local.ip()));
         }
         self

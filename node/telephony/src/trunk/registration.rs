@@ -5,7 +5,7 @@
 //! higher numbers, so the carrier sees one contact all the time. Results are proposed when they
 //! change.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -65,6 +65,8 @@ struct Settings {
     proxy: Option<Uri>,
     /// An external registrar gets this address as our contact.
     public: Option<PublicAddress>,
+    /// With several networks, the addresses that face the registrar. They change with the site and with DNS.
+    sources: BTreeSet<IpAddr>,
 }
 
 /// Maintains a registration; after `unregister`, removes it and returns.
@@ -131,15 +133,23 @@ impl Line {
     /// `None` while the address is not bound yet, or a node without quorum expects no emergency callback.
     fn settings(&self) -> Option<Settings> {
         let (shared, (tenant, trunk)) = (&self.shared, &self.plan.trunk);
-        let is_bound = shared
-            .endpoint()?
-            .bound_addresses()
-            .contains(&self.plan.address);
+        let bound = shared.endpoint()?.bound_addresses();
         let proxy = shared
             .state
             .read()
             .site(tenant)
             .and_then(|site| routing::outbound_proxy(site.trunks.get(trunk)?));
+        let hop = proxy.as_ref().or(self.registrar.as_ref());
+        let hop = hop.filter(|_| shared.state.read().has_several_networks());
+        let origin = (self.plan.address, Some(&self.plan.trunk));
+        let flows = hop
+            .into_iter()
+            .flat_map(|hop| flows_to(shared, hop, origin, 0));
+        let sources: BTreeSet<IpAddr> = flows.map(|flow| flow.local.ip()).collect();
+        let is_bound = sources
+            .iter()
+            .chain([&self.plan.address])
+            .all(|one| bound.contains(one));
         (is_bound && (!shared.is_local || shared.can_register())).then(|| Settings {
             password: shared
                 .vault
@@ -149,6 +159,7 @@ impl Line {
                 .or(self.registrar.as_ref())
                 .map_or(Protocol::Udp, |hop| shared.names.protocol(hop)),
             proxy,
+            sources,
             public: nat::public_address(&shared.state.read(), shared.ports),
         })
     }
@@ -255,14 +266,15 @@ impl Line {
         let hop = settings.proxy.as_ref().unwrap_or(registrar);
         let port = shared.ports.port(settings.protocol);
         let mut ours = SocketAddr::new(self.plan.address, port);
-        if settings.public.is_some() || shared.families_at(self.plan.address).six {
+        let has_choice = shared.state.read().has_several_networks();
+        if has_choice || settings.public.is_some() || shared.families_at(self.plan.address).six {
             let flows = self.flows(hop).await;
             let host = flows.first().map(|flow| flow.remote.ip());
             let host = host.unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
             ours.set_ip(
-                shared
-                    .local_address_for(self.plan.address, host)
-                    .unwrap_or(self.plan.address),
+                flows
+                    .first()
+                    .map_or(self.plan.address, |flow| flow.local.ip()),
             );
             let public = settings.public.as_ref();
             ours = public.map_or(ours, |public| public.advertised_address(host, ours));
@@ -342,7 +354,12 @@ impl Line {
             let known = {
                 let server = *self.server.lock();
                 let mut last = self.last.lock();
-                let mut known = flows_to(&self.shared, registrar, self.plan.address, draw);
+                let mut known = flows_to(
+                    &self.shared,
+                    registrar,
+                    (self.plan.address, Some(&self.plan.trunk)),
+                    draw,
+                );
                 self.shared.names.prefer(server, &mut known);
                 if !known.is_empty() {
                     *last = known;

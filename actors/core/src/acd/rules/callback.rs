@@ -167,7 +167,7 @@ impl State {
         &self,
         admits: impl Fn(crate::ids::NodeId) -> bool,
     ) -> Option<Anchor> {
-        let held = self.addresses.values().filter(|row| row.follows.is_none());
+        let held = self.outbound_anchors().into_iter();
         let held = held.filter_map(|row| Some((row.address, row.epoch, row.holder?)));
         let mut held: Vec<Anchor> = held.collect();
         let drains =

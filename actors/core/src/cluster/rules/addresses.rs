@@ -49,7 +49,8 @@ impl State {
         let holder = self
             .holder(address)
             .and_then(|holder| self.nodes.get(&holder));
-        holder.is_some_and(|node| node.host.pinned.contains(&address))
+        let mut pinned = holder.into_iter().flat_map(|node| &node.host.pinned);
+        pinned.any(|one| self.placement_lead(*one) == self.placement_lead(address))
     }
 
     pub(crate) fn move_address(&mut self, address: IpAddr, holder: NodeId) {

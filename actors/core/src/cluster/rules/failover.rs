@@ -176,7 +176,7 @@ impl State {
                 // A call being cleared has its outcome already, and the next holder of the address
                 // tells its far ends.
                 let done = |call: &CallRow| call.is_over() || self.can_go_on(call);
-                let free = |call: &CallRow| !call.uses_address(address) || done(call);
+                let free = |call: &CallRow| !self.moves_call(address, call) || done(call);
                 // Where every node is drained an address would go round for ever.
                 let rests = |holder: &NodeId| {
                     let holder = self.nodes.get(holder);
@@ -226,6 +226,13 @@ impl State {
         let is_remote = |(.., holder): &Anchor| self.in_different_zones(*holder, than);
         if !is_draining && held.iter().any(is_remote) {
             held.retain(is_remote);
+        }
+        if self.has_several_networks() {
+            let complete = self.outbound_anchors();
+            let is_complete = |anchor: &Anchor| complete.iter().any(|row| row.address == anchor.0);
+            if held.iter().any(is_complete) {
+                held.retain(is_complete);
+            }
         }
         let turn = usize::try_from(id.index() + u64::from(id.n())).unwrap_or(0);
         held.get(turn.checked_rem(held.len())?).copied()

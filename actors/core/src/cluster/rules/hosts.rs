@@ -41,7 +41,11 @@ impl State {
         // If no other node can have the address, a node whose cable was pulled keeps it. Its calls
         // then miss some audio; without a holder they would be over.
         let is_last = || self.placement().next_holder(&row).is_none();
-        if held && why == AddressBarReason::LinkDown && is_last() {
+        if held
+            && why == AddressBarReason::LinkDown
+            && is_last()
+            && !self.has_group_standby(&row, id)
+        {
             if row.trouble.is_none()
                 && let Some(row) = self.addresses.get_mut(&address)
             {
@@ -67,6 +71,7 @@ impl State {
         if held {
             self.evacuate_calls(id, Some(address));
             self.assign_addresses();
+            self.settle_groups();
             self.move_calls(id);
         }
         self.batch.wakes.push(Wake::Cluster);
@@ -112,7 +117,11 @@ impl State {
         let disk = (host.disk != node.host.disk).then_some(host.disk);
         // That stays so when the node is gone.
         self.meta.key_saved |= host.backups.key_saved;
+        let has_new_subnets = node.host.networks != host.networks;
         node.host = host;
+        if has_new_subnets {
+            self.replan_groups();
+        }
         if let Some(disk) = disk {
             let word = match disk {
                 DiskStatus::Fine => "fine",

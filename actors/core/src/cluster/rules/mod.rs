@@ -4,5 +4,7 @@ pub(crate) mod addresses;
 pub(crate) mod clock;
 pub(crate) mod failback;
 pub(crate) mod failover;
+pub(crate) mod groups;
 pub(crate) mod hosts;
+pub(crate) mod networks;
 pub(crate) mod nodes;

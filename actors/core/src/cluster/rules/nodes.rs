@@ -151,6 +151,7 @@ impl State {
             self.presume_inboxes_connected();
         }
         self.meta.feature_level = level;
+        self.plan_groups();
         self.event("cluster.raised", "", [("level", u64::from(level).into())]);
         self.batch.wakes.push(Wake::Cluster);
         Reply::Done
@@ -253,6 +254,7 @@ impl State {
     /// a node that came back carries its share again. The addresses of a draining node move
     /// together with their calls.
     pub(crate) fn rebalance(&mut self) {
+        self.settle_groups();
         self.return_pinned_addresses();
         self.evacuate_draining_nodes();
         self.fail_back();
@@ -448,7 +450,11 @@ impl State {
     }
 
     fn site_addresses(&mut self, site: &Site) {
-        let in_use: BTreeSet<IpAddr> = self.calls.values().map(|call| call.address).collect();
+        let in_use: BTreeSet<IpAddr> = self
+            .calls
+            .values()
+            .map(|call| self.placement_lead(call.address))
+            .collect();
         // Addresses belong to the cluster: another tenant's site may name them too.
         let named: BTreeSet<IpAddr> = self
             .sites
@@ -470,7 +476,6 @@ impl State {
         for row in self.addresses.iter_mut_if(follows_none) {
             row.follows = None;
         }
-        let leads: BTreeMap<IpAddr, IpAddr> = dual_stack_pairs(&site.service_addresses).collect();
         for (place, address) in (0u32..).zip(&site.service_addresses) {
             let new = || AddressRow {
                 address: *address,
@@ -481,16 +486,26 @@ impl State {
                 barred: BTreeMap::new(),
                 trouble: None,
                 follows: None,
+                membership: None,
             };
             let row = self.addresses.get_or_insert_with(address, new);
             row.place = place;
-            row.follows = leads.get(address).copied();
             if site.takeover == FailoverMode::Address {
                 // Such addresses follow their holder, whichever machine had them before.
                 row.barred
                     .retain(|_, why| *why != AddressBarReason::NotHere);
             }
         }
+        self.plan_groups();
+        let leads: BTreeMap<IpAddr, IpAddr> = dual_stack_pairs(&site.service_addresses).collect();
+        let is_named = |row: &AddressRow| site.service_addresses.contains(&row.address);
+        for row in self
+            .addresses
+            .iter_mut_if(|row| is_named(row) && row.membership.is_none())
+        {
+            row.follows = leads.get(&row.address).copied();
+        }
+        self.assign_new_groups();
         self.assign_addresses();
     }
 

@@ -117,6 +117,7 @@ impl State {
         let pins =
             nodes.flat_map(|node| node.host.pinned.iter().map(|address| (*address, node.id)));
         for (address, node) in pins.collect::<Vec<_>>() {
+            let address = self.placement_lead(address);
             let row = self
                 .addresses
                 .get(&address)

@@ -23,12 +23,19 @@ impl State {
     /// trunks spread over them, and a trunk stays with its address as long as a node serves it.
     pub fn registration_address(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
         self.trunk_spec(trunk)?.registrar()?;
+        self.trunk_anchor(trunk)
+    }
+
+    /// The address whose holder registers and probes a trunk; `None` if any node will do.
+    pub fn trunk_anchor(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
+        self.trunk_spec(trunk)
+            .filter(|spec| spec.registrar().is_some() || self.has_several_networks())?;
         let rank = |row: &&AddressRow| {
             let text = format!("{} {} {}", row.address, trunk.0, trunk.1);
             *blake3::hash(text.as_bytes()).as_bytes()
         };
-        let rows = self.addresses.values().filter(|row| row.follows.is_none());
-        let served = rows.filter(|row| row.holder.is_some() && row.trouble.is_none());
+        let rows = self.outbound_anchors().into_iter();
+        let served = rows.filter(|row| row.trouble.is_none());
         served.max_by_key(rank).map(|row| row.address)
     }
 

@@ -50,6 +50,8 @@ pub async fn check(
             report.warnings.extend(shared);
             let zones = strowger_site::zones::warnings(&context.state.read(), &read.site);
             report.warnings.extend(zones);
+            let unreachable = context.gauges.unreachable_trunks(&read.site);
+            report.warnings.extend(unreachable.into_values());
             report.warnings.extend_from_slice(&read.ineffective);
             report
                 .warnings

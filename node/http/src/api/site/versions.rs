@@ -310,6 +310,7 @@ pub(crate) struct SitePlan {
 }
 
 pub(crate) fn plan(context: &NodeContext, new: &Site, base: u64) -> SitePlan {
+    let unreachable = context.gauges.unreachable_trunks(new);
     let state = context.state.read();
     let row = state.sites.get(&new.tenant);
     let difference = difference(row.map(|row| &*row.site), new);
@@ -340,6 +341,7 @@ pub(crate) fn plan(context: &NodeContext, new: &Site, base: u64) -> SitePlan {
     warnings.extend(sources::warnings(&state, new));
     warnings.extend(strowger_site::zones::warnings(&state, new));
     warnings.extend(mail_server_warning(context, new));
+    warnings.extend(unreachable.into_values());
     SitePlan {
         base,
         rollback: None,

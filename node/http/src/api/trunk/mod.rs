@@ -33,6 +33,20 @@ fn all_trunks(context: &NodeContext) -> Vec<api::Trunk> {
                 .resolved_addresses(proxy.as_ref().unwrap_or(&to.uri));
         }
     }
+    if let Ok(site) = context.site() {
+        let mut unreachable = context.gauges.unreachable_trunks(&site);
+        for trunk in &mut list {
+            let key = (site.tenant.clone(), trunk.name.as_str().into());
+            if let Some(address) = context
+                .gauges
+                .registered_address(&key)
+                .filter(|_| trunk.registered.is_some())
+            {
+                trunk.registered = Some(address.to_string());
+            }
+            trunk.unreachable = unreachable.remove(&key.1);
+        }
+    }
     list
 }
 

@@ -305,6 +305,7 @@ mod tests {
                 barred: BTreeMap::new(),
                 trouble: None,
                 follows: None,
+                membership: None,
             };
             state.addresses.insert(row);
         }

@@ -48,6 +48,7 @@ pub fn trunks(state: &State) -> Vec<api::Trunk> {
                 cps: u64::from(spec.cps),
                 cps_out: u64::from(spec.cps_out),
                 breaker: state.trunk_outage(&key).map(|open| open.reason.clone()),
+                unreachable: None,
                 seized: total(|row| row.seized),
                 refused: total(|row| row.refused),
                 doubtful: total(|row| row.doubtful),

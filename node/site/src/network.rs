@@ -1,0 +1,151 @@
+//! `[[network]]` in a site file, and the trunk key that names one.
+
+use std::net::IpAddr;
+
+use strowger_core::site::{NetworkSpec, Site};
+use strowger_platform::fault::OperatorError;
+use strowger_platform::toml_reader::Located;
+
+use super::keys::{SiteKey, TrunkKey, fill};
+use super::read::{
+    Part, SiteReader, check_reference, duplicate, parse_value, read_name, value_error,
+};
+use super::{sources, words};
+
+type NetworkKey = SiteKey<NetworkSpec>;
+
+pub(super) const NETWORK: &[NetworkKey] = &[
+    NetworkKey::manual("name", "\"circuit\"", "network name")
+        .since(3)
+        .required(),
+    NetworkKey::texts(
+        "addresses",
+        "[\"192.0.2.20\"]",
+        "its service addresses; the nth moves with the nth of the default network",
+        |reading, network, texts| {
+            for text in &texts {
+                let address = unclaimed_address(&reading.read.site, text)?;
+                if network.addresses.contains(&address) {
+                    return Err(duplicate("address", text));
+                }
+                network.addresses.push(address);
+            }
+            Ok(())
+        },
+    )
+    .since(3)
+    .required()
+    .display_with(|network| words::list(&network.addresses)),
+    NetworkKey::texts(
+        "peers",
+        "[\"10.9.0.0/16\"]",
+        "hosts that are called from these addresses, besides those routed through their subnet",
+        |reading, network, texts| {
+            for text in &texts {
+                let peers = sources::network(text)?.trunc();
+                let mut others = reading.read.site.networks.values();
+                if others.any(|other| other.peers.contains(&peers)) {
+                    return Err(duplicate("peer network", text));
+                }
+                network.peers.push(peers);
+            }
+            Ok(())
+        },
+    )
+    .since(3)
+    .display_with(|network| words::list(&network.peers)),
+];
+
+pub(super) const TRUNK_NETWORK: TrunkKey = TrunkKey::text(
+    "network",
+    "\"circuit\"",
+    "the [network](../operators/networks.md) whose service addresses it uses; by default, the route decides",
+    |reading, trunk, text| {
+        let known = reading.read.site.networks.keys().map(String::as_str);
+        check_reference("network", &text.value, &text.place, known)?;
+        trunk.network = Some(text.value);
+        Ok(())
+    },
+)
+.since(3)
+.display_with(|trunk| trunk.network.clone().unwrap_or_default());
+
+fn unclaimed_address(site: &Site, text: &Located<String>) -> Result<IpAddr, OperatorError> {
+    let address: IpAddr = parse_value(text, "an IP address")?;
+    // The list is empty after an error in [cluster] or [tenant], which is reported there.
+    if !site.service_addresses.is_empty() && !site.service_addresses.contains(&address) {
+        let what = format!("{address} is not a service address");
+        return Err(value_error(
+            what,
+            "add it to service_addresses in [cluster]",
+            &text.place,
+        ));
+    }
+    let mut networks = site.networks.iter();
+    match networks.find(|(_, other)| other.addresses.contains(&address)) {
+        Some((name, _)) => {
+            let what = format!("{address} is already in network {name}");
+            Err(value_error(
+                what,
+                "list each address in one network only",
+                &text.place,
+            ))
+        }
+        None => Ok(address),
+    }
+}
+
+impl SiteReader<'_> {
+    /// Reads `[[network]]`.
+    pub(super) fn network(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = NetworkSpec::default();
+        fill(&[NETWORK], self, &mut part, &mut spec)?;
+        let name = read_name(&mut part, "name")?;
+        if spec.addresses.is_empty() {
+            let what = format!("network {} has no addresses", name.value);
+            return Err(value_error(
+                what,
+                "list its service addresses in `addresses`",
+                &name.place,
+            ));
+        }
+        if self.read.site.networks.contains_key(&name.value) {
+            return Err(duplicate("network", &name));
+        }
+        self.read.site.networks.insert(name.value, spec);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    #[test]
+    fn invalid_networks_are_refused() {
+        let head = "[cluster]\nservice_addresses = ['192.0.2.1', '10.1.1.1']\n[tenant]\nname = 't'\ndomain = 't.example'\n\
+            [[network]]\nname = 'carrier'\naddresses = ['10.1.1.1']\n";
+        for (text, expected) in [
+            (
+                "[[network]]\nname = 'b'\naddresses = ['10.1.1.2']",
+                "10.1.1.2 is not a service address",
+            ),
+            (
+                "[[network]]\nname = 'b'\naddresses = ['10.1.1.1']",
+                "already in network carrier",
+            ),
+            ("[[network]]\nname = 'b'\naddresses = []", "addresses"),
+            (
+                "[[trunk]]\nname = 'a'\ndestinations = ['sip:10.1.1.9']\nnetwork = 'carier'",
+                "did you mean `carrier`",
+            ),
+        ] {
+            let refused =
+                crate::read("site.toml", &format!("{head}{text}\n"), &BTreeMap::new()).err();
+            assert!(
+                format!("{refused:?}").contains(expected),
+                "{text}: {refused:?}"
+            );
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! Source address selection: which member of a call's address group faces a peer.
+//!
+//! A peer that has contacted us stays on that network. Towards others, the trunk's `network` decides, then the
+//! networks' `peers`, then the routing table. Media uses the network of the leg's signalling.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
+
+use ipnet::IpNet;
+use strowger_core::ids::TrunkName;
+use strowger_core::state::TenantKey;
+use strowger_sip::transport::Flow;
+
+use crate::Shared;
+
+/// The source address that the kernel picks for a peer. Sends nothing.
+pub(super) fn route_source(from: Option<IpAddr>, peer: IpAddr) -> io::Result<IpAddr> {
+    let any: IpAddr = match peer {
+        IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
+        IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
+    };
+    let socket = UdpSocket::bind((from.unwrap_or(any), 0))?;
+    socket.connect((peer, 5_060))?;
+    Ok(socket.local_addr()?.ip())
+}
+
+/// The most specific of these subnets that contains an address.
+pub(super) fn subnet_of(subnets: &[IpNet], address: IpAddr) -> Option<IpNet> {
+    let matches = subnets.iter().filter(|subnet| subnet.contains(&address));
+    matches.map(IpNet::trunc).max_by_key(IpNet::prefix_len)
+}
+
+impl Shared {
+    /// The source of a new flow to `peer` in a call at `anchor`. `None` if the group has no address in the peer's
+    /// family, or on the network that the trunk names.
+    pub fn source_address(
+        &self,
+        anchor: IpAddr,
+        peer: IpAddr,
+        trunk: Option<&TenantKey<TrunkName>>,
+    ) -> Option<IpAddr> {
+        let peer = peer.to_canonical();
+        let fallback = {
+            let state = self.state.read();
+            let fallback = state.local_address_for(anchor, peer);
+            let Some(row) = state.first_site().filter(|_| state.has_several_networks()) else {
+                return fallback;
+            };
+            let trunk = trunk.and_then(|(_, name)| row.site.trunks.get(name));
+            if let Some(network) = trunk.and_then(|trunk| row.site.trunk_network(trunk)) {
+                return state.address_on_network(anchor, *network.addresses.first()?, peer);
+            }
+            if let Some(network) = row.site.peer_network(peer) {
+                return state
+                    .address_on_network(anchor, *network.addresses.first()?, peer)
+                    .or(fallback);
+            }
+            fallback
+        };
+        self.address_by_route(anchor, peer).or(fallback)
+    }
+
+    fn address_by_route(&self, anchor: IpAddr, peer: IpAddr) -> Option<IpAddr> {
+        let source = route_source(None, peer).ok()?;
+        let state = self.state.read();
+        let subnets = &state.nodes.get(&self.node)?.host.networks;
+        let egress = subnet_of(subnets, source)?;
+        state
+            .group_members(anchor)
+            .filter(|row| subnet_of(subnets, row.address) == Some(egress))
+            .min_by_key(|row| row.place)
+            .map(|row| row.address)
+    }
+
+    /// The member of `anchor`'s group on the network of a flow, which may run through another node.
+    pub fn address_facing(&self, anchor: IpAddr, flow: &Flow) -> IpAddr {
+        let (state, peer) = (self.state.read(), flow.remote.ip().to_canonical());
+        state
+            .address_on_network(anchor, flow.local.ip(), peer)
+            .or_else(|| state.local_address_for(anchor, peer))
+            .unwrap_or(anchor)
+    }
+
+    /// The address that a trunk has registered, on a site with several networks.
+    pub fn registered_address(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
+        let (anchor, server) = {
+            let state = self.state.read();
+            let row = state
+                .trunks
+                .get(trunk)
+                .filter(|_| state.has_several_networks())?;
+            (
+                state.registration_address(trunk)?,
+                row.registration.as_ref()?.server?,
+            )
+        };
+        self.source_address(anchor, server.ip(), Some(trunk))
+    }
+
+    /// The address that anchors calls to this one.
+    pub fn primary_address(&self, address: IpAddr) -> IpAddr {
+        self.state.read().primary_address(address)
+    }
+
+    /// True if two addresses are on one node and fail over together.
+    pub fn moves_with(&self, one: IpAddr, other: IpAddr) -> bool {
+        self.state.read().moves_with(one, other)
+    }
+}
