@@ -74,6 +74,7 @@ pub(super) static FILES: &[StaticAsset] = files![
     "desk/session.js"
     "desk/settings.js"
     "desk/shortcuts.js"
+    "desk/sip-socket.js"
     "desk/softphone.js"
     "desk/stage.js"
     "desk/store.js"

@@ -14,7 +14,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use strowger_actors::ports::Legs;
 use strowger_cluster::beat;
+use strowger_core::call::{Cause, LegRole};
 use strowger_core::ids::LegId;
 use strowger_sip::endpoint::Endpoint;
 use strowger_sip::message::Uri;
@@ -24,9 +26,7 @@ use tracing::debug;
 use super::super::Shared;
 use super::caller_probes::ProbeSchedule;
 use super::recovery::{self, Loss};
-use super::{
-    LegEntry, LegTable, NodeLegs, ended, log_leg_error, probe_dialog, report_event, to_sip_flow,
-};
+use super::{LegEntry, LegTable, NodeLegs, ended, log_leg_error, probe_dialog, report_event, to_sip_flow};
 use crate::audio::playback::leg_key;
 use crate::registrar::bindings;
 use crate::signalling::options;
@@ -44,11 +44,11 @@ fn is_settled(entry: &LegEntry) -> bool {
 }
 
 impl LegTable {
-    /// The settled legs whose messages leave from one of these addresses.
-    fn by_way_of(&self, addresses: &[IpAddr]) -> Vec<LegId> {
+    /// The selected legs whose messages leave from one of these addresses.
+    fn by_way_of(&self, addresses: &[IpAddr], is_selected: fn(&LegEntry) -> bool) -> Vec<LegId> {
         let settled: Vec<_> = {
             let legs = self.legs.lock();
-            let settled = legs.iter().filter(|(_, entry)| is_settled(entry));
+            let settled = legs.iter().filter(|(_, entry)| is_selected(entry));
             let settled = settled.filter_map(|(leg, entry)| Some((*leg, entry.sip.clone()?)));
             settled.collect()
         };
@@ -76,7 +76,8 @@ pub async fn watch_relayed_legs(shared: Arc<Shared>) {
         let legs = if lost.is_empty() || shared.endpoint().is_none_or(Endpoint::is_quiet) {
             Vec::new()
         } else {
-            shared.legs.by_way_of(&lost)
+            withdraw_offers(&node, &lost);
+            shared.legs.by_way_of(&lost, is_settled)
         };
         for leg in attempts.due(legs.into_iter(), Instant::now(), (Duration::ZERO, AGAIN)) {
             tokio::spawn(lead_here(Arc::clone(&shared), leg));
@@ -88,9 +89,7 @@ pub async fn watch_relayed_legs(shared: Arc<Shared>) {
 /// Fails the offers that ring through a lost address. Their answer cannot arrive, and a timeout would count as missed.
 fn withdraw_offers(node: &NodeLegs, lost: &[IpAddr]) {
     let shared = &node.shared;
-    let rings = |entry: &LegEntry| {
-        !(entry.incoming || entry.answered || entry.ended) && entry.recovery.is_none()
-    };
+    let rings = |entry: &LegEntry| !(entry.incoming || entry.answered || entry.ended) && entry.recovery.is_none();
     for leg in shared.legs.by_way_of(lost, rings) {
         let is_offer = shared.legs.call_of(leg).is_some_and(|call| {
             let state = shared.state.read();

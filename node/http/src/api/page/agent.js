@@ -16,7 +16,7 @@ import { restoreSoftphone, syncSoftphone } from './desk/softphone.js';
 import { stageOf } from './desk/stage.js';
 import { POLL_MS, connect, dial, inform, mount, redraw, refresh, store } from './desk/store.js';
 import { syncTools } from './desk/tools.js';
-import { Link } from './link.js';
+import { Link, every } from './link.js';
 import { claimTab, login } from './login.js';
 import { say, sayAll, useZone } from './say.js';
 /** @import { Desk } from './desk/types.js' */
@@ -70,7 +70,11 @@ async function start() {
   followInbox();
   watchDraft();
   setInterval(refreshSent, POLL_MS);
-  setInterval(refresh, POLL_MS);
+  every(POLL_MS, () => {
+    refresh();
+    // A node that is cut off from the quorum still responds, with stale state.
+    if (store.desk?.no_new_calls) link.prefer('/v1/desk', (/** @type {Desk} */ desk) => !desk.no_new_calls);
+  });
   setInterval(discover, DISCOVERY_MS);
   setInterval(redraw, CLOCK_MS);
   if (number && (await confirmDial(number))) dial(number);

@@ -461,6 +461,7 @@ export default {
   phone_on: 'Use softphone',
   phone_off: 'Use desk phone',
   phone_connecting: 'connecting',
+  phone_reconnecting: 'Reconnecting the call',
   phone_ready: 'ready',
   phone_ringing: 'ringing',
   phone_talking: 'on call',

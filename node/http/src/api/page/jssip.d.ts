@@ -4,6 +4,8 @@ export interface Session {
   connection?: RTCPeerConnection;
   remote_identity: { display_name?: string; uri: { user: string } };
   isEstablished(): boolean;
+  isEnded(): boolean;
+  sendRequest(method: string, options: { eventHandlers: Record<string, () => void> }): void;
   isMuted(): { audio: boolean };
   mute(): void;
   unmute(): void;
@@ -13,6 +15,7 @@ export interface Session {
   on(name: 'peerconnection', handler: (event: { peerconnection: RTCPeerConnection }) => void): void;
   on(name: 'icecandidate', handler: (event: { ready(): void }) => void): void;
   on(name: 'ended' | 'failed', handler: (event: Ending) => void): void;
+  on(name: 'replaces', handler: (event: Replacement) => void): void;
   on(name: 'accepted', handler: () => void): void;
 }
 
@@ -23,6 +26,11 @@ export interface SipRequest {
   getHeader(name: string): string | undefined;
   setHeader(name: string, value: string): void;
   parseHeader(name: 'Contact'): { uri: object };
+}
+
+export interface Replacement {
+  accept(): void;
+  reject(): void;
 }
 
 export interface Ending {
@@ -37,7 +45,7 @@ export interface Invitation {
 }
 
 export interface UserAgent {
-  transport: { send(text: string): void; disconnect(): void };
+  transport: { disconnect(): void };
   contact: { uri: object };
   configuration: { instance_id: string };
   call(target: string, options: { mediaStream: MediaStream; pcConfig: RTCConfiguration }): Session;
@@ -48,11 +56,10 @@ export interface UserAgent {
   isRegistered(): boolean;
   set(name: string, value: string): void;
   on(name: 'newRTCSession', handler: (event: Invitation) => void): void;
-  on(name: 'connected' | 'registered' | 'unregistered' | 'registrationFailed', handler: () => void): void;
+  on(name: 'connected' | 'disconnected' | 'registered' | 'unregistered' | 'registrationFailed', handler: () => void): void;
 }
 
 declare const JsSIP: {
   UA: new (configuration: object) => UserAgent;
-  WebSocketInterface: new (url: string) => { _url: string; connect(): void };
 };
 export default JsSIP;

@@ -22,6 +22,25 @@ export const newId = () => `page_${crypto.getRandomValues(new Uint32Array(3)).jo
 
 export const sleep = (ms) => new Promise((done) => setTimeout(done, ms));
 
+/**
+ * Like `setInterval`, but returns a function that stops it. Chrome runs the chained timers of a long-hidden tab only once
+ * a minute, and a message breaks the chain.
+ * @param {number} ms @param {() => unknown} action
+ */
+export function every(ms, action) {
+  const { port1, port2 } = new MessageChannel();
+  const schedule = () => setTimeout(() => port2.postMessage(null), ms);
+  port1.onmessage = () => {
+    schedule();
+    action();
+  };
+  schedule();
+  return () => {
+    port1.onmessage = null;
+    port1.close();
+  };
+}
+
 /** An error that the exchange answered with, in its words. */
 export class Refused extends Error {
   constructor(status, problem) {
@@ -47,7 +66,7 @@ export class Link {
   #place = 0;
   #good = location.origin;
   #leaving = new AbortController();
-  #socket = null;
+  #endStream = () => {};
   #isOpen = true;
   /** How long the last read took, in milliseconds. Timeouts grow with it. */
   latency = 0;
@@ -66,7 +85,7 @@ export class Link {
 
   close() {
     this.#isOpen = false;
-    this.#socket?.close();
+    this.#endStream();
   }
 
   /** Reads a path. */
@@ -214,6 +233,14 @@ export class Link {
     return body;
   }
 
+  /** Fails over to a node whose response passes `test`, if there is one. */
+  async prefer(path, test) {
+    const from = this.node;
+    const others = this.#nodes.filter((node) => node !== from);
+    const ask = async (node) => (test(await this.#answer(node, path, { cache: 'no-store' }, READ_MS)) ? node : Promise.reject());
+    await Promise.any(others.map(ask)).then((node) => this.#pass(from, node), () => {});
+  }
+
   #reached(node) {
     if (node === this.#good) return;
     this.#good = node;
@@ -223,7 +250,7 @@ export class Link {
   /** Fails over from `node`, unless another request has done so already. */
   #pass(node, next = this.#nodes[this.#place + 1]) {
     if (node !== this.node) return;
-    this.#socket?.close();
+    this.#endStream();
     if (this.#nodes.length === 1) return;
     this.#place = Math.max(this.#nodes.indexOf(next), 0);
     this.#leaving.abort();
@@ -287,14 +314,22 @@ export class Link {
       // A browser can send the token in no other header of a WebSocket.
       const names = ['strowger', `bearer.${this.#token}`];
       const socket = new WebSocket(`${node.replace(/^http/, 'ws')}/v1/events?from=now`, names);
+      // A dead connection reports its close only after a long timeout.
+      const end = () => {
+        clearTimeout(timeout);
+        socket.close();
+        done(wasOpen);
+      };
+      const timeout = setTimeout(end, READ_MS + ROUND_TRIPS * this.latency);
       socket.onopen = () => {
+        clearTimeout(timeout);
         wasOpen = true;
         this.#changed();
       };
       // The inbox follows messages with its own long poll.
       socket.onmessage = ({ data }) => JSON.parse(data).type === 'interaction.message' || this.#changed();
-      socket.onclose = () => done(wasOpen);
-      this.#socket = socket;
+      socket.onclose = end;
+      this.#endStream = end;
     });
   }
 }

@@ -8,7 +8,7 @@ import { restoreSoftphone, softphone } from './desk/softphone.js';
 import { POLL_MS, connect, inform, isOffline, mount, redraw, refresh, store } from './desk/store.js';
 import { Button, Icon, IconButton, Notice, Panel, html, joined } from './desk/ui.js';
 import { VoicemailTab, stopPlayback, voicemail } from './desk/voicemail.js';
-import { Link } from './link.js';
+import { Link, every } from './link.js';
 import { login } from './login.js';
 import { CallBars, DialButton, Phone, answerOwnCall } from './portal/calls.js';
 import { DndButton, FollowMe, Forwarding } from './portal/forwarding.js';
@@ -84,7 +84,7 @@ async function start() {
   // The nodes already known stay in use if this fails.
   const discover = () => link.learnNodes().catch(() => {});
   discover();
-  setInterval(() => refresh().then(redraw), POLL_MS);
+  every(POLL_MS, () => refresh().then(redraw));
   setInterval(() => document.hasFocus() && !document.querySelector('#history:hover') && loadHistory(), SLOW_POLL_MS);
   window.addEventListener('focus', () => loadHistory());
   setInterval(discover, SLOW_POLL_MS);

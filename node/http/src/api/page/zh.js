@@ -461,6 +461,7 @@ export default {
   phone_on: '使用软电话',
   phone_off: '改用其他话机',
   phone_connecting: '正在连接',
+  phone_reconnecting: '正在重新连接通话',
   phone_ready: '就绪',
   phone_ringing: '振铃',
   phone_talking: '通话中',

@@ -6,7 +6,7 @@ import { inbox } from './inbox.js';
 import { dismissMessages, unreadMessages } from './notifications.js';
 import { switchLanguage } from './session.js';
 import { openSettings } from './settings.js';
-import { isConnected, isMuted, untrackedCall } from './softphone.js';
+import { isConnected, isMuted, isReconnecting, untrackedCall } from './softphone.js';
 import { headline, partyName, stageName, stageOf } from './stage.js';
 import { inform, isOffline, now, send, store } from './store.js';
 import { Button, Icon, IconButton, Lines, Notice, html, joined } from './ui.js';
@@ -63,6 +63,7 @@ function Party(desk, stage) {
   const consult = call?.consult;
   const line = call?.client?.title || call?.client?.name || desk.tasks.task?.title || call?.queue;
   const details = joined(
+    isReconnecting() && say('phone_reconnecting'),
     isMuted() && say('muted'),
     call?.recording === 'on' && say('recording'),
     consult ? say('on_hold', { name: partyName(desk) }) : line,

@@ -6,12 +6,13 @@ import { say } from '../say.js';
 import { levelMeter, startRinging, stopRinging } from './audio.js';
 import { acquire, released } from './phone-lock.js';
 import { continueDialog, dialogOf, forgetCall, saveCall, savedCall } from './saved-call.js';
+import { SipSocket } from './sip-socket.js';
 import { redraw, store, warn } from './store.js';
-/** @import { Ending, Invitation, Session, UserAgent } from '../jssip.js' */
+/** @import { Ending, Invitation, Replacement, Session, UserAgent } from '../jssip.js' */
 /** @import { SavedCall } from './saved-call.js' */
 /** @import { Desk, SipAccount } from './types.js' */
 
-const KEEPALIVE_MS = 4000;
+const CHECKPOINT_MS = 4000;
 const METER_MS = 150;
 const CONNECT_MS = 15_000;
 const RETRY_MS = 2000;
@@ -22,7 +23,10 @@ const MEDIA_FAILURES = ['RTP Timeout', 'WebRTC Error', 'Bad Media Description', 
 /** Responses to a re-INVITE during a failover, or after glare. */
 const TRANSIENT_STATUSES = [408, 491, 500, 503];
 
-/** @typedef {{session: Session, name: string, isAnswered: boolean, isTracked: boolean, since: number, saved: SavedCall}} LocalCall */
+/**
+ * `isUnverified` is set from the loss of a connection until the PBX confirms the dialog.
+ * @typedef {{session: Session, name: string, isAnswered: boolean, isTracked: boolean, isUnverified?: boolean, since: number, saved: SavedCall}} LocalCall
+ */
 
 export const softphone = {
   /** Identifies the current activation; null while the softphone is off. @type {object | null} */
@@ -39,6 +43,8 @@ export const softphone = {
 
 /** @type {UserAgent | null} */
 let userAgent = null;
+/** @type {SipSocket | null} */
+let socket = null;
 let extension = '';
 /** Releases this tab's lock. @type {(() => void) | null} */
 let unlock = null;
@@ -58,7 +64,17 @@ export const isSupported = 'mediaDevices' in navigator;
 export const isConnected = () => Boolean(softphone.call?.session.isEstablished());
 export const isMuted = () => Boolean(softphone.call?.session.isMuted().audio);
 
+/** @param {LocalCall} call */
+const hasLostMedia = ({ session }) => ['disconnected', 'failed'].includes(session.connection?.connectionState ?? '');
+
+/** True while an answered call may be dead. */
+export function isReconnecting() {
+  const { call } = softphone;
+  return Boolean(call?.isAnswered && (!socket?.isAlive || call.isUnverified || hasLostMedia(call)));
+}
+
 export function phoneState() {
+  if (!socket?.isAlive || isReconnecting()) return 'connecting';
   if (softphone.call?.isAnswered) return isConnected() ? 'talking' : 'connecting';
   if (softphone.call) return 'ringing';
   return userAgent?.isRegistered() ? 'ready' : 'connecting';
@@ -156,11 +172,9 @@ async function activate(takesOver) {
     register(library.default, account);
     timers = [
       setInterval(updateMeters, METER_MS),
-      setInterval(checkpoint, KEEPALIVE_MS),
+      setInterval(checkpoint, CHECKPOINT_MS),
       // A failed renewal is repeated when the registration fails.
       setInterval(() => renew().catch(() => {}), account.lasts_ms / 2),
-      // CRLF keep-alive (RFC 5626 §3.5.1), which detects a failed node.
-      setInterval(() => userAgent?.isConnected() && userAgent.transport.send('\r\n\r\n'), KEEPALIVE_MS),
     ];
   } catch (error) {
     if (softphone.activation === activation) stop();
@@ -230,17 +244,10 @@ async function renew() {
 
 /** @param {typeof import('../jssip.js').default} JsSIP @param {SipAccount} account */
 function register(JsSIP, { servers, domain, login, password }) {
-  // Firefox delays a WebSocket by up to 60 s after repeated failures with the same address and path. The PBX ignores
-  // the path, so each retry has its own, and only the recovery interval below applies.
-  class Socket extends JsSIP.WebSocketInterface {
-    connect() {
-      super.connect();
-      this._url = new URL(`/${Date.now()}`, this._url).href;
-    }
-  }
+  socket = new SipSocket(servers, () => store.link.latency, redraw);
   const saved = savedCall(extension);
   const own = new JsSIP.UA({
-    sockets: servers.map((url, index) => ({ socket: new Socket(url), weight: servers.length - index })),
+    sockets: [socket],
     uri: `sip:${extension}@${domain}`,
     authorization_user: login,
     password,
@@ -251,14 +258,20 @@ function register(JsSIP, { servers, domain, login, password }) {
     // The PBX probes the dialog itself.
     session_timers: false,
     no_answer_timeout: 600,
-    connection_recovery_min_interval: 1,
-    connection_recovery_max_interval: 4,
   });
   // A browser hides why a WebSocket was refused.
   const unreachable = setTimeout(() => own === userAgent && warn(say('phone_unreachable', { server: servers[0], origin: location.origin })), CONNECT_MS);
   own.on('connected', () => {
     clearTimeout(unreachable);
+    verifyCall();
     resumeOrRegister(own);
+  });
+  own.on('disconnected', () => {
+    const { call } = softphone;
+    if (!call || own !== userAgent) return;
+    // The INVITE transaction of a ringing call ends with its connection.
+    if (!call.isAnswered) discardCall(call);
+    else if (isConnected()) call.isUnverified = true;
   });
   own.on('registered', redraw);
   own.on('unregistered', redraw);
@@ -270,6 +283,40 @@ function register(JsSIP, { servers, domain, login, password }) {
   own.on('newRTCSession', (invitation) => onInvite(own, invitation));
   userAgent = own;
   own.start();
+}
+
+/** Asks whether the PBX still has the call. The request also moves the dialog to the new connection. */
+function verifyCall() {
+  const { call } = softphone;
+  if (!call?.isUnverified) return;
+  const retry = () => setTimeout(verifyCall, RETRY_MS);
+  const onSuccessResponse = () => {
+    call.isUnverified = false;
+    redraw();
+  };
+  const eventHandlers = { onSuccessResponse, onDialogError: () => discardCall(call), onErrorResponse: retry, onRequestTimeout: retry };
+  call.session.sendRequest('OPTIONS', { eventHandlers });
+}
+
+/** Ends a call that the PBX no longer has. @param {LocalCall} call */
+function discardCall(call) {
+  if (softphone.call !== call) return;
+  forgetCall(extension);
+  clearCall();
+  if (!call.session.isEnded()) call.session.terminate();
+}
+
+/** Continues a call in the new dialog with which the PBX recovers it (RFC 3891). @param {Session} session @param {Replacement} replacement */
+function onReplaces(session, { accept, reject }) {
+  const { call } = softphone;
+  if (call?.session !== session) return reject();
+  const wasMuted = isMuted();
+  Object.assign(softphone, { call: null });
+  // This runs `onInvite`, which answers.
+  accept();
+  if (!softphone.call) return clearCall();
+  Object.assign(softphone.call, { since: call.since, isTracked: call.isTracked });
+  if (wasMuted) softphone.call.session.mute();
 }
 
 /**
@@ -297,6 +344,7 @@ function resumeOrRegister(own) {
 
 /** @param {UserAgent} own @param {Invitation} invitation */
 function onInvite(own, { originator, session, request }) {
+  if (softphone.call?.isUnverified && hasLostMedia(softphone.call)) discardCall(softphone.call);
   if (softphone.call) return session.terminate({ status_code: 486 });
   const resumed = originator === 'local' && savedCall(extension);
   const saved = resumed || {
@@ -313,7 +361,7 @@ function onInvite(own, { originator, session, request }) {
     continueDialog(request, saved);
     saveCall(extension, saved);
     expectAudio(softphone.call);
-  } else if (/answer-after=0/.test(request.getHeader('Call-Info') ?? '')) answer();
+  } else if (request.getHeader('Replaces') || /answer-after=0/.test(request.getHeader('Call-Info') ?? '')) answer();
   else startRinging();
   softphone.onRingChange();
   redraw();
@@ -335,6 +383,7 @@ function watchSession(session) {
     checkpoint();
     redraw();
   });
+  session.on('replaces', (replacement) => onReplaces(session, replacement));
   session.on('ended', (ending) => onEnded(session, ending, false));
   session.on('failed', (ending) => onEnded(session, ending,
     ending.cause === 'Connection Error' || TRANSIENT_STATUSES.includes(ending.message?.status_code ?? 0)));
