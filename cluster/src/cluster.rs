@@ -397,7 +397,9 @@ impl Cluster {
             let ttl = u64::try_from(ttl.min(limits::TOKEN_TTL_MAX).as_millis()).unwrap_or(0);
             let expires_ms = core.date_ms().saturating_add(ttl);
             let (token, secret_hash) = core
-                .identity
+                .transport
+                .keyring()
+                .identity()
                 .issue_token(core.member_addresses(), expires_ms);
             let command = InternalCommand::Invite {
                 secret_hash,
@@ -524,7 +526,7 @@ impl Cluster {
         self.core.transport.send(node, body)
     }
 
-    async fn run<T: Send + 'static>(
+    pub(crate) async fn run<T: Send + 'static>(
         &self,
         task: impl Future<Output = T> + Send + 'static,
     ) -> Option<T> {
@@ -700,6 +702,7 @@ async fn start(
         fenced_off: Mutex::new(None),
         availability: availability::Availability::new(&store),
         repairs: Default::default(),
+        ca_locks: Default::default(),
         scrubbed_ms: Mutex::default(),
         stalled: AtomicBool::new(false),
         process: rand::random(),
@@ -784,6 +787,7 @@ fn run(core: &Arc<Core>, listener: std::net::TcpListener) {
     spawn("disk-stalls", core, core::watch_disk_stalls);
     spawn("learner-promotion", core, membership::promote_learners);
     spawn("peer-discovery", core, membership::announce_self);
+    spawn("ca-replication", core, crate::ca_rotation::replicate);
     spawn("amnesia-check", core, amnesia::check);
     spawn("amnesia-report", core, amnesia::report_regularly);
     spawn("proposals", core, propose::run_batcher);

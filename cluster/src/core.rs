@@ -39,7 +39,9 @@ use crate::transport::wire::StreamKind;
 /// Shared by the tasks of one node.
 pub struct Core {
     pub config: ClusterConfig,
+    /// As loaded at startup. The current CAs are in the transport's keyring.
     pub identity: Arc<Identity>,
+    pub(crate) ca_locks: crate::ca_rotation::CaLocks,
     pub node: NodeNumber,
     pub incarnation: IncarnationNumber,
     pub group: GroupId,

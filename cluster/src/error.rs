@@ -215,6 +215,43 @@ pub enum MemberError {
     Refused(String),
 }
 
+/// A step of a CA rotation failed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
+pub enum CaError {
+    /// These members are down, or have not stored the previous step.
+    #[error("CA rotation needs every node, and is waiting for {}", node_names(.0))]
+    Waiting(Vec<NodeNumber>),
+    /// These nodes would miss the step.
+    #[error("CA rotation is waiting for {}, which joined but never started", node_names(.0))]
+    Unstarted(Vec<NodeNumber>),
+    /// The step needs a rotation in progress.
+    #[error("no CA rotation is in progress")]
+    NoRotation,
+    /// The step does not apply to a staged CA.
+    #[error("a new CA is staged, but not active")]
+    Staged,
+    /// The step does not apply to an activated CA.
+    #[error("the new CA is already active, and the previous one is not retired")]
+    Activated,
+    /// The staged CA cannot be activated any more.
+    #[error("the staged CA has expired")]
+    Expired,
+    /// The lifetime is outside [`crate::limits::CA_DAYS`].
+    #[error("invalid CA lifetime of {0} days")]
+    Lifetime(u32),
+    /// The coordinator did not respond.
+    #[error("the step was submitted, but its result is not known yet")]
+    Unconfirmed,
+    /// A key could not be generated or stored.
+    #[error("CA rotation failed: {0}")]
+    Failed(String),
+}
+
+fn node_names(nodes: &[NodeNumber]) -> String {
+    let names: Vec<String> = nodes.iter().map(|node| format!("n{node}")).collect();
+    names.join(", ")
+}
+
 /// A request to another node failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]

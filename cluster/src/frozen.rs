@@ -92,6 +92,10 @@ fn messages_between_nodes_keep_their_encodings() {
         .and::<RepairRequest>("RepairRequest")
         .and::<RepairPeer>("RepairPeer")
         .and::<RepairSnapshot>("RepairSnapshot")
+        .and::<crate::identity::CaStep>("CaStep")
+        .and::<crate::CaError>("CaError")
+        .and::<crate::ca_rotation::CaRequest>("CaRequest")
+        .and::<crate::ca_rotation::CaResponse>("CaResponse")
         .and::<BootstrapRequest>("BootstrapRequest")
         .and::<BootstrapReply>("BootstrapReply")
         .and::<JoinToken>("Token")
@@ -120,6 +124,7 @@ fn kinds_of_requests_keep_their_numbers() {
         "Silence",
         "Availability",
         "Repair",
+        "Ca",
     ];
     for (number, name) in (1..).zip(kept) {
         let kind = StreamKind::from_byte(number).map(|kind| format!("{kind:?}"));

@@ -19,6 +19,7 @@
 //! | `clock` | cluster time |
 //! | [`commits`] | how long commands take to be committed |
 //! | `admission`, `membership` | which nodes may enter, which nodes vote |
+//! | `ca_rotation` | replaces the cluster CA in steps |
 //! | `compatibility` | which builds may share a cluster |
 //! | `amnesia` | keeps out nodes that have lost data they had acknowledged |
 //! | `availability` | whether a node is fenced or catching up |
@@ -33,6 +34,7 @@ mod admission;
 mod amnesia;
 mod availability;
 pub mod beat;
+mod ca_rotation;
 mod changes;
 mod clock;
 pub mod cluster;
@@ -64,8 +66,9 @@ mod transport;
 mod wipe;
 
 pub use availability::Unavailable;
+pub use ca_rotation::CaVersions;
 pub use cluster::{Cluster, PeerHandler, RequestPriority};
 pub use compatibility::Build;
 pub use config::{ClusterConfig, Timing};
-pub use error::{CallError, IdentityError, JoinError, MemberError, OpenError, StoreError};
+pub use error::{CaError, CallError, IdentityError, JoinError, MemberError, OpenError, StoreError};
 pub use event::{ClusterEvent, ClusterStats, FenceReason, Liveness, Member, Role};

@@ -282,6 +282,21 @@ pub const EVENTS_QUEUED_MAX: usize = 256;
 /// Bytes of a bootstrap request or response.
 pub const JOIN_BYTES_MAX: usize = 64 << 10;
 
+/// Default lifetime of a CA, in days. Replacing it touches every TLS phone, so it is long.
+pub const CA_DAYS_DEFAULT: u32 = 3_650;
+
+/// Lifetimes of a CA that an operator may choose, in days.
+pub const CA_DAYS: std::ops::RangeInclusive<u32> = 1..=10_950;
+
+/// Time for a member to store a step of a CA rotation. A slower one holds up the next step.
+pub const CA_REQUEST_TIMEOUT: Duration = Duration::from_millis(1_500);
+
+/// How often that step is sent again to a member that has not confirmed it.
+pub const CA_PUSH_INTERVAL: Duration = Duration::from_secs(2);
+
+/// A connection of a retired CA stays open this long after its replacement, for requests in flight.
+pub const RETIRED_CONNECTION_DRAIN: Duration = Duration::from_secs(3);
+
 /// Longest validity of a join token.
 pub const TOKEN_TTL_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 

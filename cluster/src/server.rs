@@ -107,6 +107,7 @@ impl Core {
                 Ok(encode(&()))
             }
             StreamKind::Repair => self.serve_repair(from, read(&body)?).await,
+            StreamKind::Ca => Ok(encode(&self.serve_ca(read(&body)?).await)),
             StreamKind::Call => self.hand_over(from, RequestPriority::Control, body).await,
             StreamKind::CallBulk => self.hand_over(from, RequestPriority::Bulk, body).await,
             StreamKind::Snapshot => Err("snapshots are streamed".to_owned()),
@@ -204,7 +205,8 @@ impl Core {
         match self.propose_internal(command, Duration::from_secs(5)).await {
             Some(InternalReply::Admitted(node)) => {
                 let members = self.member_addresses();
-                match self.identity.grant_join(node, &request.request, members) {
+                let identity = self.transport.keyring().identity();
+                match identity.grant_join(node, &request.request, members) {
                     Ok(welcome) => {
                         tracing::info!(node, address = request.address, "node admitted");
                         BootstrapReply::Admitted(Box::new(welcome))

@@ -13,7 +13,7 @@ use strowger_port::NodeNumber;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
-use super::ClusterId;
+use super::{Ca, ClusterId};
 use crate::error::IdentityError;
 
 const SUFFIX: &str = "strowger";
@@ -67,21 +67,39 @@ fn set_validity(params: &mut CertificateParams, valid: &Range<u64>) {
     params.not_after = date(valid.end);
 }
 
-/// Makes a cluster's authority: certificate and key, both DER.
-pub fn generate_ca(cluster: ClusterId, name: &str) -> Result<(Vec<u8>, Vec<u8>), IdentityError> {
+/// The end of a certificate (DER) in ms since 1970; `None` if it has none.
+pub fn expires_ms(certificate: &[u8]) -> Option<u64> {
+    let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
+    let end = u64::try_from(certificate.validity().not_after.timestamp()).ok()?;
+    (end < ENDLESS.end).then_some(end * 1_000)
+}
+
+/// Generates a CA that expires `days` after `now_ms`. It is valid from 1970, for clients whose clock is behind.
+/// `version` makes its subject unique, because many trust stores hold one certificate per subject.
+pub fn generate_ca(
+    cluster: ClusterId,
+    name: &str,
+    version: u64,
+    now_ms: u64,
+    days: u32,
+) -> Result<Ca, IdentityError> {
     let key = KeyPair::generate().map_err(failed)?;
     let mut params = CertificateParams::default();
-    set_validity(&mut params, &ENDLESS);
+    set_validity(&mut params, &(0..now_ms / 1_000 + u64::from(days) * 86_400));
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     params
         .distinguished_name
         .push(DnType::OrganizationName, name);
-    params
-        .distinguished_name
-        .push(DnType::CommonName, format!("{cluster}.{SUFFIX}"));
+    params.distinguished_name.push(
+        DnType::CommonName,
+        format!("ca{version}.{cluster}.{SUFFIX}"),
+    );
     let certificate = params.self_signed(&key).map_err(failed)?;
-    Ok((certificate.der().to_vec(), key.serialize_der()))
+    Ok(Ca {
+        certificate: certificate.der().to_vec(),
+        key: key.serialize_der(),
+    })
 }
 
 /// A key that a node makes for itself; it never leaves the node.
@@ -131,10 +149,9 @@ fn as_names(addresses: &[String]) -> Result<Vec<SanType>, rcgen::Error> {
 }
 
 /// Signs `request` (DER) for `node`, whose clients may also use these addresses and host names. Only
-/// the public key is taken from the request. The authority is given as certificate and key, the
-/// validity in seconds since 1970.
+/// the public key is taken from the request. The validity is in seconds since 1970.
 pub fn sign(
-    (authority, authority_key): (&[u8], &[u8]),
+    ca: &Ca,
     cluster: ClusterId,
     node: NodeNumber,
     request: &[u8],
@@ -165,9 +182,8 @@ pub fn sign(
     // RFC 5280 §4.2.1.1 requires it, and Python 3.13 enforces that.
     params.use_authority_key_identifier_extension = true;
     request.params = params;
-    let key =
-        KeyPair::try_from(&PrivatePkcs8KeyDer::from(authority_key.to_vec())).map_err(failed)?;
-    let authority = CertificateDer::from(authority.to_vec());
+    let key = KeyPair::try_from(&PrivatePkcs8KeyDer::from(ca.key.clone())).map_err(failed)?;
+    let authority = CertificateDer::from(ca.certificate.clone());
     let issuer = Issuer::from_ca_cert_der(&authority, key).map_err(failed)?;
     Ok(request.signed_by(&issuer).map_err(failed)?.der().to_vec())
 }
@@ -181,12 +197,11 @@ mod tests {
     #[test]
     fn members_certificates_are_valid_by_any_clock() {
         let cluster = ClusterId([7; 16]);
-        let (authority, key) = generate_ca(cluster, "lab").expect("made");
+        let ca = generate_ca(cluster, "lab", 0, 0, 1).expect("made");
         let request = NodeKey::generate().and_then(|key| key.csr(cluster));
         let request = request.expect("made");
         let signed = |valid: &Range<u64>| {
-            let (authority, usual) = ((&*authority, &*key), SanFormat::Usual);
-            sign(authority, cluster, 1, &request, &[], usual, valid).expect("signed")
+            sign(&ca, cluster, 1, &request, &[], SanFormat::Usual, valid).expect("signed")
         };
         let holds = |certificate: &[u8], at: i64| {
             let (_, certificate) = X509Certificate::from_der(certificate).expect("ours");
@@ -194,9 +209,9 @@ mod tests {
             certificate.validity().is_valid_at(at)
         };
         let far = 253_402_300_000;
-        for certificate in [&authority, &signed(&ENDLESS)] {
-            assert!(holds(certificate, 0) && holds(certificate, far));
-        }
+        let endless = signed(&ENDLESS);
+        assert!(holds(&endless, 0) && holds(&endless, far));
+        assert_eq!(expires_ms(&endless), None);
         let year = signed(&(1_000..32_000_000));
         assert!(!holds(&year, 999) && holds(&year, 1_000) && !holds(&year, 32_000_001));
     }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use strowger_port::NodeNumber;
 
 use super::certificate::name_of;
-use super::{Identity, JoinToken, NodeKey, fingerprint, subject_of};
+use super::{CaSet, Identity, JoinToken, NodeKey, fingerprint, subject_of};
 use crate::error::{IdentityError, JoinError};
 use crate::limits;
 use crate::raft::wall_clock_ms;
@@ -60,15 +60,18 @@ pub struct JoinGrant {
     pub name: String,
     /// Its certificate.
     pub certificate: Vec<u8>,
-    /// Certificate of the authority.
+    /// Certificate of the founding CA.
     pub authority: Vec<u8>,
-    /// Key of the authority, so that this member can admit others.
+    /// Its key, from which the cluster's other keys derive.
     pub authority_key: Vec<u8>,
     /// The members.
     pub members: Vec<(NodeNumber, String)>,
     /// The time by the member that answers, ms since 1970; 0 from a program that does not tell.
     #[serde(default, skip_serializing_if = "strowger_port::encoding::is_default")]
     pub now_ms: u64,
+    /// The current CAs, if the founding one has been rotated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rotated: Option<CaSet>,
 }
 
 /// A node that has joined.
@@ -121,6 +124,7 @@ pub fn join_as(
         key: key.into_der(),
         authority: welcome.authority,
         authority_key: welcome.authority_key,
+        rotated: welcome.rotated,
     };
     identity.store(data_dir)?;
     Ok(JoinedNode {
@@ -168,9 +172,13 @@ fn outcome(reply: BootstrapReply, token: &JoinToken) -> Result<JoinGrant, JoinEr
     match reply {
         BootstrapReply::Admitted(welcome) => {
             let named = subject_of(&welcome.certificate);
-            if fingerprint(&welcome.authority) != token.authority_hash
-                || named != Some((welcome.node, token.cluster))
-            {
+            let has_pinned_ca = match &welcome.rotated {
+                Some(set) => set
+                    .trusted()
+                    .any(|ca| fingerprint(&ca.certificate) == token.authority_hash),
+                None => fingerprint(&welcome.authority) == token.authority_hash,
+            };
+            if !has_pinned_ca || named != Some((welcome.node, token.cluster)) {
                 return Err(JoinError::Refused("inconsistent response".to_owned()));
             }
             Ok(*welcome)
@@ -252,9 +260,12 @@ impl Identity {
         members: Vec<(NodeNumber, String)>,
         expires_ms: u64,
     ) -> (JoinToken, [u8; 32]) {
+        // Pinning a staged CA lets the token outlive the rotation.
+        let cas = self.cas();
+        let newest = cas.next.unwrap_or(cas.active);
         let token = JoinToken {
             cluster: self.cluster,
-            authority_hash: fingerprint(&self.authority),
+            authority_hash: fingerprint(&newest.certificate),
             members,
             secret: rand::random(),
             expires_ms,
@@ -278,6 +289,7 @@ impl Identity {
             authority_key: self.authority_key.clone(),
             members,
             now_ms: wall_clock_ms(),
+            rotated: self.rotated.clone(),
         })
     }
 }

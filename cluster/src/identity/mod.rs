@@ -1,8 +1,8 @@
 //! The identity of a node: its number, its cluster, its certificate and the cluster's authority.
 //!
-//! Files under `<data>/identity`, readable by the owner only. Written once by [`init`]
-//! (first node) or [`join`] (the others). Every member holds the authority's key, so any
-//! of them can admit a newcomer. Certificates name node and cluster as
+//! Files under `<data>/identity`, readable by the owner only. Written by [`init`] (first node) or
+//! [`join`] (the others), and replaced at each step of a CA rotation. Every member holds the CA key,
+//! so any of them can admit a newcomer. Certificates name node and cluster as
 //! `n<node>.<cluster>.strowger`; both are checked on every connection.
 //!
 //! Between members, certificates have no end: no date and no wrong clock can cut off a node. An end
@@ -10,8 +10,10 @@
 //! when the node is removed. Clients of the HTTP interface expect an end, so that has certificates
 //! of its own ([`Identity::issue_server_certificate`]).
 
+mod ca;
 mod certificate;
 mod join;
+mod keyring;
 mod token;
 
 use std::fmt;
@@ -25,10 +27,12 @@ use serde::{Deserialize, Serialize};
 use strowger_port::NodeNumber;
 
 use crate::error::IdentityError;
+pub use ca::{Ca, CaSet, CaStep};
 pub use certificate::SanFormat;
 pub(crate) use certificate::{ENDLESS, NodeKey, fingerprint, name_of, subject_of};
 pub(crate) use join::{BootstrapReply, BootstrapRequest};
 pub use join::{JoinedNode, join, join_as};
+pub use keyring::Keyring;
 pub use token::JoinToken;
 
 /// Names a cluster for all time; [`init`] makes it at random.
@@ -64,10 +68,13 @@ pub struct Identity {
     pub(crate) certificate: Vec<u8>,
     /// Private key of the node, PKCS #8 DER.
     pub(crate) key: Vec<u8>,
-    /// Certificate of the authority, DER.
-    pub(crate) authority: Vec<u8>,
-    /// Private key of the authority, PKCS #8 DER.
-    pub(crate) authority_key: Vec<u8>,
+    /// Certificate of the founding CA, DER.
+    authority: Vec<u8>,
+    /// Private key of the founding CA, PKCS #8 DER. It remains the root of [`Self::derive_key`] after a rotation.
+    authority_key: Vec<u8>,
+    /// The CAs that replace it, from the first rotation on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    rotated: Option<CaSet>,
 }
 
 impl fmt::Debug for Identity {
@@ -108,10 +115,15 @@ impl Identity {
 
     /// Writes the identity under `data_dir` and syncs it. Refuses to replace an existing one.
     pub(crate) fn store(&self, data_dir: &Path) -> Result<(), IdentityError> {
-        let path = file(data_dir);
-        if path.exists() {
+        if file(data_dir).exists() {
             return Err(IdentityError::Exists(data_dir.to_owned()));
         }
+        self.replace(data_dir)
+    }
+
+    /// Writes the identity atomically, and syncs it.
+    pub(crate) fn replace(&self, data_dir: &Path) -> Result<(), IdentityError> {
+        let path = file(data_dir);
         let at = |source| IdentityError::File {
             path: path.clone(),
             source,
@@ -247,10 +259,11 @@ pub fn new(
         return Err(IdentityError::Invalid("node IDs start at 1".into()));
     }
     let cluster = ClusterId(rand::random());
-    let (authority, authority_key) = certificate::generate_ca(cluster, name)?;
+    let now_ms = crate::raft::wall_clock_ms();
+    let ca = certificate::generate_ca(cluster, name, 0, now_ms, crate::limits::CA_DAYS_DEFAULT)?;
     let key = NodeKey::generate()?;
     let certificate = certificate::sign(
-        (&authority, &authority_key),
+        &ca,
         cluster,
         node,
         &key.csr(cluster)?,
@@ -266,8 +279,9 @@ pub fn new(
         seeds: vec![(node, address.to_string())],
         certificate,
         key: key.into_der(),
-        authority,
-        authority_key,
+        authority: ca.certificate,
+        authority_key: ca.key,
+        rotated: None,
     };
     Ok(identity)
 }
@@ -279,9 +293,37 @@ impl Identity {
         blake3::derive_key(context, &self.authority_key)
     }
 
-    /// Certificate of the cluster's authority, DER; clients of this node trust it.
+    /// Certificate of the active CA, DER.
     pub fn ca_certificate(&self) -> &[u8] {
-        &self.authority
+        match &self.rotated {
+            Some(set) => &set.active.certificate,
+            None => &self.authority,
+        }
+    }
+
+    /// Certificates of all trusted CAs, DER, the active one first.
+    pub fn ca_bundle(&self) -> Vec<Vec<u8>> {
+        self.cas()
+            .trusted()
+            .map(|ca| ca.certificate.clone())
+            .collect()
+    }
+
+    /// The trusted CAs.
+    pub fn cas(&self) -> CaSet {
+        self.rotated.clone().unwrap_or_else(|| {
+            CaSet::founding(Ca {
+                certificate: self.authority.clone(),
+                key: self.authority_key.clone(),
+            })
+        })
+    }
+
+    pub(crate) fn with_cas(&self, set: CaSet) -> Self {
+        Self {
+            rotated: Some(set),
+            ..self.clone()
+        }
     }
 
     /// The name in this node's certificate, which clients may expect.
@@ -291,10 +333,10 @@ impl Identity {
 
     /// Signs a newcomer's request for number `node`.
     pub(crate) fn sign(&self, node: NodeNumber, request: &[u8]) -> Result<Vec<u8>, IdentityError> {
-        let authority = (&*self.authority, &*self.authority_key);
+        let ca = self.cas().active;
         let valid = &certificate::ENDLESS;
         let usual = SanFormat::Usual;
-        certificate::sign(authority, self.cluster, node, request, &[], usual, valid)
+        certificate::sign(&ca, self.cluster, node, request, &[], usual, valid)
     }
 
     /// A certificate and its PKCS #8 key, DER, for serving TLS at these addresses and host names to
@@ -308,11 +350,21 @@ impl Identity {
         addresses: SanFormat,
         valid: &Range<u64>,
     ) -> Result<(Vec<u8>, Vec<u8>), IdentityError> {
+        self.issue(&self.cas().active, names, addresses, valid)
+    }
+
+    /// The same from a given CA.
+    pub(crate) fn issue(
+        &self,
+        ca: &Ca,
+        names: &[String],
+        addresses: SanFormat,
+        valid: &Range<u64>,
+    ) -> Result<(Vec<u8>, Vec<u8>), IdentityError> {
         let key = NodeKey::generate()?;
         let request = key.csr(self.cluster)?;
-        let authority = (&*self.authority, &*self.authority_key);
         let (cluster, node) = (self.cluster, self.node);
-        let signed = certificate::sign(authority, cluster, node, &request, names, addresses, valid);
+        let signed = certificate::sign(ca, cluster, node, &request, names, addresses, valid);
         Ok((signed?, key.into_der()))
     }
 }

@@ -8,6 +8,7 @@
 //! our cluster that was not removed, and its build to be compatible.
 
 pub mod handshake;
+mod reload;
 mod rotation;
 mod socket;
 pub mod tls;
@@ -25,7 +26,6 @@ use parking_lot::Mutex;
 use quinn::{
     Connection, ConnectionError, Endpoint, EndpointConfig, RecvStream, SendStream, TokioRuntime,
 };
-use rustls_pki_types::CertificateDer;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use strowger_port::NodeNumber;
@@ -34,7 +34,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use crate::error::{CallError, OpenError};
-use crate::identity::{Identity, name_of, subject_of};
+use crate::identity::{ClusterId, Identity, Keyring, name_of, subject_of};
 use crate::limits;
 use crate::lobby::PreAuthLimiter;
 use handshake::BuildAnnouncement;
@@ -79,8 +79,9 @@ pub trait Serve: Send + Sync + 'static {
 /// The cluster port of this node.
 pub struct Transport {
     endpoint: Endpoint,
-    identity: Arc<Identity>,
-    client: quinn::ClientConfig,
+    cluster: ClusterId,
+    keyring: Keyring,
+    client: Mutex<quinn::ClientConfig>,
     peers: Mutex<HashMap<NodeNumber, Arc<Peer>>>,
     /// Weak, because the server also holds the transport.
     server: std::sync::OnceLock<Weak<dyn Serve>>,
@@ -206,8 +207,9 @@ impl Transport {
         let server = std::sync::OnceLock::new();
         Ok(Arc::new(Self {
             endpoint,
-            identity,
-            client,
+            cluster: identity.cluster,
+            keyring: Arc::unwrap_or_clone(identity).into(),
+            client: Mutex::new(client),
             peers,
             server,
             told: told::RejectionLog::default(),
@@ -537,10 +539,11 @@ impl Transport {
     /// Dials `node`. An error also says whether it was a refusal.
     async fn dial(&self, node: NodeNumber, address: &str) -> Result<Connection, (String, bool)> {
         let socket = resolve(address).await.map_err(|why| (why, false))?;
-        let name = name_of(node, self.identity.cluster);
+        let name = name_of(node, self.cluster);
+        let client = self.client.lock().clone();
         let connecting = self
             .endpoint
-            .connect_with(self.client.clone(), socket, &name)
+            .connect_with(client, socket, &name)
             .map_err(|error| (error.to_string(), false))?;
         match tokio::time::timeout(limits::DIAL_TIMEOUT, connecting).await {
             Ok(Ok(connection)) => {
@@ -563,6 +566,7 @@ impl Transport {
             state.incompatible = None;
             state.connection = Some(connection.clone());
         }
+        tokio::spawn(self.clone().close_when_untrusted(node, connection.clone()));
         tokio::spawn(self.clone().serve(node, peer.clone(), connection));
     }
 
@@ -584,12 +588,9 @@ impl Transport {
         let Some(server) = self.server() else {
             return;
         };
-        let subject = connection
-            .peer_identity()
-            .and_then(|chain| chain.downcast::<Vec<CertificateDer<'static>>>().ok())
-            .and_then(|chain| subject_of(chain.first()?));
+        let subject = reload::peer_certificate(&connection).and_then(|leaf| subject_of(&leaf));
         match subject {
-            Some((node, cluster)) if cluster == self.identity.cluster => {
+            Some((node, cluster)) if cluster == self.cluster => {
                 let name = format!("{node}");
                 if server.is_removed(node) {
                     if self.told.should_log(&name, "removed") {

@@ -13,7 +13,7 @@ use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::PrivatePkcs8KeyDer;
 
-use crate::identity::{ENDLESS, Identity, SanFormat};
+use crate::identity::{Ca, ENDLESS, Identity, SanFormat, fingerprint};
 
 const KEY_LIFETIME: Duration = Duration::from_secs(3_600);
 
@@ -23,22 +23,29 @@ type Failed = Box<dyn std::error::Error + Send + Sync>;
 #[derive(Debug)]
 pub struct RotatingCertificate {
     identity: Identity,
+    /// Position of the issuer among the trusted CAs.
+    issuer: usize,
     current: Mutex<(SystemTime, Arc<CertifiedKey>)>,
 }
 
 impl RotatingCertificate {
-    /// Issues the first certificate.
+    /// Issues the first certificate from the active CA.
     pub fn new(identity: &Identity) -> Result<Arc<Self>, Failed> {
+        Self::with_issuer(identity, 0)
+    }
+
+    fn with_issuer(identity: &Identity, issuer: usize) -> Result<Arc<Self>, Failed> {
         Ok(Arc::new(Self {
             identity: identity.clone(),
-            current: Mutex::new((SystemTime::now(), issue(identity)?)),
+            issuer,
+            current: Mutex::new((SystemTime::now(), issue(identity, issuer)?)),
         }))
     }
 
     fn key(&self) -> Arc<CertifiedKey> {
         let mut current = self.current.lock();
         if current.0.elapsed().unwrap_or(KEY_LIFETIME) >= KEY_LIFETIME {
-            match issue(&self.identity) {
+            match issue(&self.identity, self.issuer) {
                 Ok(key) => {
                     *current = (SystemTime::now(), key);
                     tracing::info!("rotated the node certificate");
@@ -50,10 +57,12 @@ impl RotatingCertificate {
     }
 }
 
-fn issue(identity: &Identity) -> Result<Arc<CertifiedKey>, Failed> {
-    let (certificate, key) = identity.issue_server_certificate(&[], SanFormat::Usual, &ENDLESS)?;
+fn issue(identity: &Identity, issuer: usize) -> Result<Arc<CertifiedKey>, Failed> {
+    let cas = identity.cas();
+    let ca: &Ca = cas.trusted().nth(issuer).unwrap_or(&cas.active);
+    let (certificate, key) = identity.issue(ca, &[], SanFormat::Usual, &ENDLESS)?;
     // A joining node compares the CA certificate with the hash in its token.
-    let chain = vec![certificate.into(), identity.authority.clone().into()];
+    let chain = vec![certificate.into(), ca.certificate.clone().into()];
     let provider = rustls::crypto::ring::default_provider();
     Ok(Arc::new(CertifiedKey::from_der(
         chain,
@@ -62,9 +71,35 @@ fn issue(identity: &Identity) -> Result<Arc<CertifiedKey>, Failed> {
     )?))
 }
 
-impl ResolvesServerCert for RotatingCertificate {
-    fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(self.key())
+/// A certificate from each trusted CA with that CA's hash, the active one first.
+#[derive(Debug)]
+pub struct ServerCertificates(Vec<([u8; 32], Arc<RotatingCertificate>)>);
+
+impl ServerCertificates {
+    /// Issues the first certificates.
+    pub fn new(identity: &Identity) -> Result<Arc<Self>, Failed> {
+        let mut all = Vec::new();
+        for (issuer, ca) in identity.cas().trusted().enumerate() {
+            all.push((
+                fingerprint(&ca.certificate),
+                RotatingCertificate::with_issuer(identity, issuer)?,
+            ));
+        }
+        Ok(Arc::new(Self(all)))
+    }
+}
+
+impl ResolvesServerCert for ServerCertificates {
+    /// A joining node offers the hash in its token as an ALPN protocol, since that CA may not be the active one.
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        let offered: Vec<&[u8]> = hello.alpn().into_iter().flatten().collect();
+        let pinned = self
+            .0
+            .iter()
+            .find(|(hash, _)| offered.contains(&hash.as_slice()));
+        pinned
+            .or(self.0.first())
+            .map(|(_, certificate)| certificate.key())
     }
 }
 

@@ -6,12 +6,12 @@ use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::CryptoProvider;
-use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, DistinguishedName, Error, RootCertStore};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
-use super::rotation::RotatingCertificate;
+use super::rotation::{RotatingCertificate, ServerCertificates};
 use super::told::RejectionLog;
 use crate::identity::{ClusterId, Identity, fingerprint, subject_of};
 use crate::limits;
@@ -29,10 +29,32 @@ fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-fn roots(authority: &[u8]) -> Result<Arc<RootCertStore>, Failed> {
+/// A trust anchor has no dates, so neither an expired CA nor a wrong clock separates members.
+fn roots(cas: Vec<Vec<u8>>) -> Result<Arc<RootCertStore>, Failed> {
     let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from(authority.to_vec()))?;
+    for ca in cas {
+        roots.add(CertificateDer::from(ca))?;
+    }
     Ok(Arc::new(roots))
+}
+
+/// True if one of the CAs of `identity` has signed a member's certificate.
+pub fn is_trusted(identity: &Identity, leaf: &CertificateDer<'_>) -> bool {
+    let (Ok(roots), Ok(leaf)) = (
+        roots(identity.ca_bundle()),
+        ParsedCertificate::try_from(leaf),
+    ) else {
+        return false;
+    };
+    let algorithms = provider().signature_verification_algorithms.all;
+    rustls::client::verify_server_cert_signed_by_trust_anchor(
+        &leaf,
+        &roots,
+        &[],
+        UnixTime::now(),
+        algorithms,
+    )
+    .is_ok()
 }
 
 /// Settings shared by all connections.
@@ -63,7 +85,7 @@ pub fn transport_settings() -> Arc<quinn::TransportConfig> {
 /// When TLS refuses our own certificate or key.
 pub fn server(identity: &Identity) -> Result<quinn::ServerConfig, Failed> {
     let inner =
-        WebPkiClientVerifier::builder_with_provider(roots(&identity.authority)?, provider())
+        WebPkiClientVerifier::builder_with_provider(roots(identity.ca_bundle())?, provider())
             .allow_unauthenticated()
             .build()?;
     let verifier = MemberVerifier {
@@ -74,7 +96,7 @@ pub fn server(identity: &Identity) -> Result<quinn::ServerConfig, Failed> {
     let mut tls = rustls::ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_client_cert_verifier(Arc::new(verifier))
-        .with_cert_resolver(RotatingCertificate::new(identity)?);
+        .with_cert_resolver(ServerCertificates::new(identity)?);
     tls.alpn_protocols = vec![ALPN.to_vec(), ALPN_LEGACY.to_vec(), ALPN_JOIN.to_vec()];
     let mut config = quinn::ServerConfig::with_crypto(Arc::new(QuicServerConfig::try_from(tls)?));
     config.transport_config(transport_settings());
@@ -87,7 +109,7 @@ pub fn server(identity: &Identity) -> Result<quinn::ServerConfig, Failed> {
 /// When TLS refuses our own certificate or key.
 pub fn client(identity: &Identity) -> Result<quinn::ClientConfig, Failed> {
     let inner =
-        WebPkiServerVerifier::builder_with_provider(roots(&identity.authority)?, provider())
+        WebPkiServerVerifier::builder_with_provider(roots(identity.ca_bundle())?, provider())
             .build()?;
     let verifier = PeerVerifier {
         inner,
@@ -117,7 +139,7 @@ pub fn join_client(authority_hash: [u8; 32]) -> Result<quinn::ClientConfig, Fail
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier))
         .with_no_client_auth();
-    finish_client(tls, &[ALPN_JOIN])
+    finish_client(tls, &[ALPN_JOIN, authority_hash.as_slice()])
 }
 
 fn finish_client(
@@ -230,7 +252,8 @@ struct PinVerifier {
 
 impl PinVerifier {
     fn inner(&self, authority: &[u8]) -> Result<Arc<WebPkiServerVerifier>, Error> {
-        let roots = roots(authority).map_err(|error| Error::General(error.to_string()))?;
+        let roots =
+            roots(vec![authority.to_vec()]).map_err(|error| Error::General(error.to_string()))?;
         WebPkiServerVerifier::builder_with_provider(roots, self.provider.clone())
             .build()
             .map_err(|error| Error::General(error.to_string()))

@@ -47,10 +47,12 @@ pub enum StreamKind {
     Availability = 17,
     /// A request of `strowgerd repair`.
     Repair = 18,
+    /// A request about CA rotation or certificate renewal.
+    Ca = 19,
 }
 
 impl StreamKind {
-    const ALL: [Self; 18] = [
+    const ALL: [Self; 19] = [
         Self::Vote,
         Self::PreVote,
         Self::Append,
@@ -69,6 +71,7 @@ impl StreamKind {
         Self::Silence,
         Self::Availability,
         Self::Repair,
+        Self::Ca,
     ];
 
     /// The kind with this number.
@@ -93,6 +96,7 @@ impl StreamKind {
             | Self::Call
             | Self::Remove
             | Self::Amnesia
+            | Self::Ca
             | Self::Availability => 0,
             Self::Snapshot | Self::CallBulk | Self::Repair => -10,
         }

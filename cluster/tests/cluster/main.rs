@@ -3,6 +3,7 @@
 mod admission;
 mod agreement;
 mod amnesia;
+mod ca_rotation;
 mod election;
 mod held;
 mod level;

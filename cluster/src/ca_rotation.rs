@@ -1,0 +1,245 @@
+//! Rotates the cluster CA.
+//!
+//! A [`CaSet`] contains private keys, so it stays out of the log, snapshots and backups. It lives in each node's
+//! identity file, and every node pushes its own to members that have an older version. A step therefore completes
+//! after any crash once one node has stored it.
+//!
+//! Invariant: a step is taken only when all members have stored the previous one, so no two members are more than one
+//! step apart. Because all must be up anyway, the member with the lowest ID serialises the steps; unlike the leader,
+//! it does not change in an election.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use serde::{Deserialize, Serialize};
+use strowger_port::NodeNumber;
+
+use crate::core::Core;
+use crate::error::{CaError, CallError};
+use crate::identity::{CaSet, CaStep, Keyring};
+use crate::transport::wire::StreamKind;
+use crate::{Cluster, Liveness, admission, beat, limits};
+
+/// The version of each member's [`CaSet`]; `None` without a response.
+pub type CaVersions = BTreeMap<NodeNumber, Option<u64>>;
+
+/// A request between members.
+#[derive(Clone, Serialize, Deserialize)]
+pub enum CaRequest {
+    /// Changes nothing.
+    Version,
+    /// Stores the set if it is newer.
+    Install(Box<CaSet>),
+    /// Reissues the node's certificates.
+    Renew,
+    /// For the coordinator. `force` ignores nodes that have joined but never started.
+    Step { step: CaStep, force: bool },
+}
+
+/// The response to any [`CaRequest`].
+#[derive(Serialize, Deserialize)]
+pub enum CaResponse {
+    /// The version that the node has stored.
+    Version(u64),
+    Refused(CaError),
+}
+
+#[derive(Default)]
+pub struct CaLocks {
+    step: tokio::sync::Mutex<()>,
+    identity: parking_lot::Mutex<()>,
+}
+
+impl Cluster {
+    /// The node's identity with its current CAs.
+    pub fn keyring(&self) -> &Keyring {
+        self.core.transport.keyring()
+    }
+
+    /// Asks all members which step of a CA rotation they have stored.
+    pub async fn ca_versions(&self) -> CaVersions {
+        self.broadcast_ca(CaRequest::Version).await
+    }
+
+    /// Makes all reachable members reissue their certificates with new keys.
+    pub async fn renew_certificates(&self) -> CaVersions {
+        self.broadcast_ca(CaRequest::Renew).await
+    }
+
+    /// Takes a step of a CA rotation. `force` ignores nodes that have joined but never started.
+    ///
+    /// # Errors
+    /// [`CaError`]. Only after [`CaError::Unconfirmed`] may the step have been taken.
+    pub async fn rotate_ca(&self, step: CaStep, force: bool) -> Result<(), CaError> {
+        let core = self.core.clone();
+        let result = self.run(async move { core.request_ca_step(step, force).await });
+        result.await.unwrap_or(Err(CaError::Unconfirmed))
+    }
+
+    async fn broadcast_ca(&self, request: CaRequest) -> CaVersions {
+        let core = self.core.clone();
+        let versions = self.run(async move { core.broadcast_ca(&request).await });
+        versions.await.unwrap_or_default()
+    }
+}
+
+impl Core {
+    /// Answers a member.
+    pub async fn serve_ca(self: &Arc<Self>, request: CaRequest) -> CaResponse {
+        let result = match request {
+            CaRequest::Step { step, force } => self.coordinate_ca_step(step, force).await,
+            other => self.apply_ca_request(other).await,
+        };
+        result.map_or_else(CaResponse::Refused, CaResponse::Version)
+    }
+
+    async fn request_ca_step(self: &Arc<Self>, step: CaStep, force: bool) -> Result<(), CaError> {
+        // This names all members that are down, even if the coordinator is among them.
+        require_all(&self.broadcast_ca(&CaRequest::Version).await, |_| true)?;
+        let coordinator = self.members().iter().map(|member| member.node).min();
+        let coordinator = coordinator.ok_or(CaError::Waiting(vec![self.node]))?;
+        if coordinator == self.node {
+            return self.coordinate_ca_step(step, force).await.map(drop);
+        }
+        let (request, timeout) = (
+            CaRequest::Step { step, force },
+            3 * limits::CA_REQUEST_TIMEOUT,
+        );
+        match self
+            .transport
+            .rpc(coordinator, StreamKind::Ca, &request, timeout)
+            .await
+        {
+            Ok(CaResponse::Version(_)) => Ok(()),
+            Ok(CaResponse::Refused(error)) => Err(error),
+            Err(CallError::Timeout(_)) => Err(CaError::Unconfirmed),
+            Err(_) => Err(CaError::Waiting(vec![coordinator])),
+        }
+    }
+
+    async fn coordinate_ca_step(
+        self: &Arc<Self>,
+        step: CaStep,
+        force: bool,
+    ) -> Result<u64, CaError> {
+        let _turn = self.ca_locks.step.lock().await;
+        // Without a lease, this node's list of members may be out of date.
+        if !self.lease_valid() {
+            return Err(CaError::Waiting(vec![self.node]));
+        }
+        let identity = self.transport.keyring().identity();
+        let next = identity.cas_after(step, self.date_ms())?;
+        let versions = self
+            .broadcast_ca(&CaRequest::Install(Box::new(identity.cas())))
+            .await;
+        require_all(&versions, |version| version + 1 == next.version)?;
+        let members = versions.into_keys().collect();
+        let unstarted = admission::pending_joins(&self.store, self.group, self.date_ms(), &members)
+            .map_err(|error| CaError::Failed(error.to_string()))?;
+        if !force && !unstarted.is_empty() {
+            return Err(CaError::Unstarted(unstarted));
+        }
+        let install = CaRequest::Install(Box::new(next));
+        let version = self.apply_ca_request(install.clone()).await?;
+        self.broadcast_ca(&install).await;
+        Ok(version)
+    }
+
+    async fn broadcast_ca(self: &Arc<Self>, request: &CaRequest) -> CaVersions {
+        let requests = self.members().into_iter().map(|member| async move {
+            (
+                member.node,
+                self.send_ca_request(member.node, request).await,
+            )
+        });
+        join_all(requests).await.into_iter().collect()
+    }
+
+    async fn send_ca_request(
+        self: &Arc<Self>,
+        node: NodeNumber,
+        request: &CaRequest,
+    ) -> Option<u64> {
+        if node == self.node {
+            return self.apply_ca_request(request.clone()).await.ok();
+        }
+        match self
+            .transport
+            .rpc(node, StreamKind::Ca, request, limits::CA_REQUEST_TIMEOUT)
+            .await
+        {
+            Ok(CaResponse::Version(version)) => Some(version),
+            Ok(CaResponse::Refused(_)) | Err(_) => None,
+        }
+    }
+
+    async fn apply_ca_request(self: &Arc<Self>, request: CaRequest) -> Result<u64, CaError> {
+        let set = match request {
+            CaRequest::Install(set) => Some(*set),
+            CaRequest::Renew => None,
+            CaRequest::Version | CaRequest::Step { .. } => return Ok(self.cas().version),
+        };
+        let core = self.clone();
+        let result = tokio::task::spawn_blocking(move || core.reload_identity(set)).await;
+        result.map_err(|_| CaError::Unconfirmed)?.map_err(|error| {
+            tracing::error!(%error, "cannot update the node identity");
+            CaError::Failed(format!("n{}: {error}", self.node))
+        })?;
+        Ok(self.cas().version)
+    }
+
+    /// Stores `set` before it is used, and reissues the certificates. Blocks.
+    fn reload_identity(
+        &self,
+        set: Option<CaSet>,
+    ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+        let _turn = self.ca_locks.identity.lock();
+        let mut identity = Arc::unwrap_or_clone(self.transport.keyring().identity());
+        if let Some(set) = set {
+            let version = set.version;
+            if version <= identity.cas().version {
+                return Ok(());
+            }
+            identity = identity.with_cas(set);
+            identity.replace(&self.data_dir)?;
+            tracing::info!(version, "stored a step of the CA rotation");
+        }
+        self.transport.reload(identity)
+    }
+
+    fn cas(&self) -> CaSet {
+        self.transport.keyring().identity().cas()
+    }
+}
+
+fn require_all(versions: &CaVersions, is_ready: impl Fn(u64) -> bool) -> Result<(), CaError> {
+    let waiting = versions
+        .iter()
+        .filter(|(_, version)| !version.is_some_and(&is_ready));
+    let waiting: Vec<NodeNumber> = waiting.map(|(node, _)| *node).collect();
+    if waiting.is_empty() {
+        Ok(())
+    } else {
+        Err(CaError::Waiting(waiting))
+    }
+}
+
+/// Pushes this node's set to members that have not confirmed it. Sends nothing before the first rotation.
+pub async fn replicate(core: Arc<Core>) {
+    let mut confirmed: BTreeMap<NodeNumber, u64> = BTreeMap::new();
+    let mut pause = beat::aligned_interval(limits::CA_PUSH_INTERVAL);
+    while core.next_tick(&mut pause).await {
+        let set = core.cas();
+        let (version, install) = (set.version, CaRequest::Install(Box::new(set)));
+        for member in core.members() {
+            let known = confirmed.entry(member.node).or_default();
+            if *known < version && matches!(member.liveness, Liveness::Alive { .. }) {
+                *known = core
+                    .send_ca_request(member.node, &install)
+                    .await
+                    .unwrap_or(0);
+            }
+        }
+    }
+}
