@@ -236,6 +236,14 @@ pub fn is_saved_ca(certificate: &[u8]) -> bool {
     saved.is_some_and(|saved| saved.contains(pem(certificate).trim()))
 }
 
+/// The CA file that [`save_login`] wrote, if it contains exactly `roots`.
+pub fn login_ca_file(roots: &[CertificateDer<'static>]) -> Option<PathBuf> {
+    let path = own_folder()
+        .filter(|folder| folder.join(NODES).is_file())?
+        .join(CA);
+    (crate::endpoint::read_roots(&path).ok()? == roots).then_some(path)
+}
+
 /// Deletes the credentials that [`save_login`] saved, if `used` is their token file.
 ///
 /// # Errors
@@ -302,7 +310,7 @@ pub fn cached_nodes(token_file: &Path, named: &[Endpoint]) -> Option<CachedNodes
 }
 
 /// Replaces a file as a whole.
-fn write_own(path: &Path, text: &str) -> io::Result<()> {
+pub(crate) fn write_own(path: &Path, text: &str) -> io::Result<()> {
     // Other commands may write it at the same time.
     let draft = path.with_extension(format!("{}.new", std::process::id()));
     // A file that exists would keep its mode.

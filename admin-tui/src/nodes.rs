@@ -8,7 +8,9 @@
 use std::net::{IpAddr, ToSocketAddrs};
 use std::time::Duration;
 
-use strowger_api::ops;
+use rustls_pki_types::CertificateDer;
+use rustls_pki_types::pem::PemObject;
+use strowger_api::{CaBundle, ops};
 
 use crate::client::Client;
 use crate::endpoint::Endpoint;
@@ -42,6 +44,7 @@ fn remembered(client: &Client) -> Option<CachedNodes> {
 pub fn discover(client: &Client) -> Result<(), Failure> {
     let found = find_reachable(client, limits::CONSOLE_TIMEOUT)?;
     client.add_nodes(found.clone());
+    update_login_ca(client);
     let Some(token_file) = &client.access().token_file else {
         return Ok(());
     };
@@ -56,6 +59,22 @@ pub fn discover(client: &Client) -> Result<(), Failure> {
         files::cache_nodes(token_file, &urls);
     }
     Ok(())
+}
+
+/// Lets a saved login follow a CA rotation. The bundle is taken only from a node that the saved CAs have authenticated.
+/// After a failure, the next discovery tries again.
+pub fn update_login_ca(client: &Client) {
+    let (roots, index) = (&client.access().roots, client.attached());
+    if client.endpoint(index).tls
+        && let Some(path) = files::login_ca_file(roots)
+        && let Ok(CaBundle { pem }) = client.get_from(index, ops::ca_export().target())
+        && let Ok(new) =
+            CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<Vec<_>, _>>()
+        && !new.is_empty()
+        && new != *roots
+    {
+        let _ = files::write_own(&path, &pem);
+    }
 }
 
 /// The nodes of the cluster that the client knows, or that answer here within `timeout`: first the one that has named

@@ -15,7 +15,7 @@ use async_trait::async_trait;
 use rustls::client::ResolvesClientCert;
 use strowger_actors::host::ActorHost;
 use strowger_actors::wake::WakeHub;
-use strowger_cluster::identity::Identity;
+use strowger_cluster::identity::Keyring;
 use strowger_cluster::{Cluster, ClusterConfig, FenceReason, Liveness, Role, Timing, repair};
 use strowger_core::call::quality::LiveQuality;
 use strowger_core::ids::{LegId, NodeId, RecordingId, TrunkName};
@@ -309,7 +309,7 @@ async fn run_to_end(config: NodeConfig) -> Result<(), OperatorError> {
 
 impl Node {
     async fn start(config: &NodeConfig) -> Result<Self, OperatorError> {
-        let (identity, vault) = bootstrap::load(config)?;
+        let (_, vault) = bootstrap::load(config)?;
         let vault = Arc::new(vault);
         let state = SharedState::checked();
         let wakes = WakeHub::default();
@@ -320,7 +320,8 @@ impl Node {
         let machine = strowger_platform::failpoint::from_environment(machine);
         let cluster = open(config, machine.for_node(NodeId(config.id))).await?;
         strowger_platform::clock::follow(&cluster);
-        let parts = (identity, vault, state, wakes.clone());
+        vault.follow(cluster.keyring());
+        let parts = (vault, state, wakes.clone());
         let started = Self::serve(config, cluster.clone(), parts).await;
         if let Ok(node) = &started {
             let handlers = Handlers {
@@ -356,7 +357,7 @@ impl Node {
     async fn serve(
         config: &NodeConfig,
         cluster: Cluster,
-        (identity, vault, state, wakes): (Identity, Arc<Vault>, SharedState, WakeHub),
+        (vault, state, wakes): (Arc<Vault>, SharedState, WakeHub),
     ) -> Result<Self, OperatorError> {
         if let Some(index) = state.read().diverged_at(NodeId(config.id)) {
             let why = FenceReason::StateDiffers { index };
@@ -368,10 +369,9 @@ impl Node {
         }
         strowger_tools::demo::update_pid_file(&config.file);
         let blobs = Blobs::new(&config.data);
-        let authority = bootstrap::pem(identity.ca_certificate());
-        let own = certificate_of_sip(config, identity.clone(), state.clone())?;
+        let own = certificate_of_sip(config, cluster.keyring().clone(), state.clone())?;
         let certificates = Certificates {
-            https: certificate(config, identity)?,
+            https: certificate(config, cluster.keyring().clone())?,
             sip: Some(Arc::clone(&own)),
         };
         let peers = PeerService::new(&cluster, Arc::clone(&blobs), certificates.clone());
@@ -483,7 +483,7 @@ impl Node {
             ws: config.listen.ws,
             wss: config.listen.wss,
         });
-        context.phone_files.set_ca_certificate(&authority);
+        context.spawn("cluster-ca", strowger_service::cluster::ca::run);
         context.spawn("prompt-repair", move |context| {
             Arc::clone(&blobs).repair(context.cluster.clone(), state.clone(), context.stop.clone())
         });
@@ -733,13 +733,13 @@ fn start_reporting_feed(context: &Arc<NodeContext>, config: &NodeConfig) {
 /// The certificate for HTTPS, which is served everywhere but on loopback.
 fn certificate(
     config: &NodeConfig,
-    identity: Identity,
+    keyring: Keyring,
 ) -> Result<Option<Arc<Certificate>>, OperatorError> {
     let own = config.listen.address;
     if own.is_loopback() {
         return Ok(None);
     }
-    let made = Certificate::for_https(identity, &[own, Ipv4Addr::LOCALHOST.into()]);
+    let made = Certificate::for_https(keyring, &[own, Ipv4Addr::LOCALHOST.into()]);
     let made =
         made.map_err(|error| OperatorError::from_error(code::START, &error, "check the log"))?;
     Ok(Some(made))
@@ -748,11 +748,11 @@ fn certificate(
 /// The certificate for SIP over TLS, for all names under which phones know the exchange.
 fn certificate_of_sip(
     config: &NodeConfig,
-    identity: Identity,
+    keyring: Keyring,
     state: SharedState,
 ) -> Result<Arc<Certificate>, OperatorError> {
     let names = move || tls::certificate_names(&state.read());
-    let made = Certificate::for_sip(identity, names, config.tls.clone());
+    let made = Certificate::for_sip(keyring, names, config.tls.clone());
     made.map_err(|error| OperatorError::from_error(code::START, &error, "check the log"))
 }
 

@@ -100,6 +100,12 @@ pub enum Verb {
         #[command(subcommand)]
         verb: super::cluster::clock::ClockVerb,
     },
+    /// Cluster CA: show, export or rotate it
+    Ca {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: super::cluster::ca::CaVerb,
+    },
     /// Reporting database: status, rebuild
     Reporting {
         /// The subcommand.
@@ -343,7 +349,7 @@ pub enum Verb {
         #[command(subcommand)]
         verb: super::acd::outage::OutageVerb,
     },
-    /// TLS certificate of the public DNS name
+    /// TLS certificates of the public DNS name and the nodes
     Certificate {
         /// The subcommand.
         #[command(subcommand)]

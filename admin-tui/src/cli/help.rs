@@ -29,7 +29,7 @@ const GROUPS: [(&str, &str); 9] = [
     ("Security", "user token audit ban limit"),
     (
         "Operations",
-        "cluster clock node certificate doctor alarm explain actor events job dead-letter restore reporting",
+        "cluster clock node ca certificate doctor alarm explain actor events job dead-letter restore reporting",
     ),
 ];
 

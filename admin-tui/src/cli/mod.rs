@@ -181,6 +181,7 @@ fn carry_out(
             verb: ClusterVerb::Show,
         } => cluster::node::cluster(&session()?),
         Verb::Reporting { verb } => operations::reporting::run(&session()?, verb),
+        Verb::Ca { verb } => cluster::ca::run(&session()?, verb),
         Verb::Clock { verb } => cluster::clock::run(&session()?, verb),
         Verb::Registration { verb } => pbx::extension::registrations(&session()?, &verb),
         Verb::Queue { verb } => acd::queue::queue(&session()?, verb),

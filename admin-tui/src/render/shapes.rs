@@ -164,6 +164,10 @@ shapes! {
     /// The certificate of the public DNS name.
     CERTIFICATE: ["NAMES" "names", "ISSUER" "issuer", "SERIAL" "serial", "EXPIRES" "expires_at"],
         csv ["names" "issuer" "serial" "expires_at"];
+    /// A cluster CA.
+    CA: ["ROLE" "role", "EXPIRES" "expires_at", "FINGERPRINT" "fingerprint"], csv ["role" "expires_at" "fingerprint"];
+    /// A node in a CA rotation or certificate renewal.
+    CA_NODE: ["NODE" "node", "STATE" "state"], csv ["node" "state"];
     /// A quality review.
     REVIEW: ["ID" "id", "STARTED" "started_at", "AGENT" "agent", "QUEUE" "queue", "CHANNEL" "channel", "STATE" "state",
         "SCORE" "score_permille", "PASSED" "passed", "REASON" "origins"],

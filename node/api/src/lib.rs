@@ -10,6 +10,7 @@ mod actors;
 mod alarms;
 mod blocklist;
 mod board;
+mod ca;
 mod campaign_results;
 mod cases;
 mod clock;
@@ -82,6 +83,7 @@ pub use self::board::{
     AbandonedCaller, Board, BoardAgent, BoardCall, BoardCaller, BoardChannel, BoardQueue,
     BoardService, BoardTrend,
 };
+pub use self::ca::{CaBundle, CaCertificate, CaNode, CaRotation, CaStatus, CaStepOptions};
 pub use self::campaign_results::{
     AnswerCount, CampaignResults, PercentEstimate, TaskConversion, TaskResponse, VariantResult,
 };

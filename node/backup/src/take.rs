@@ -312,8 +312,12 @@ async fn request(
     } else {
         "https"
     };
-    let agent =
-        strowger_platform::http_client::agent(&[CertificateDer::from(identity.ca_certificate())]);
+    let roots: Vec<_> = identity
+        .ca_bundle()
+        .into_iter()
+        .map(CertificateDer::from)
+        .collect();
+    let agent = strowger_platform::http_client::agent(&roots);
     let query = if with_recordings {
         "?recordings=true"
     } else {

@@ -34,6 +34,8 @@ pub struct MetricsSnapshot<'a> {
     pub leads: bool,
     /// Bytes free on the disk of this node's data.
     pub disk_free: Option<u64>,
+    /// Expiry of the active CA in ms since 1970, if it has one.
+    pub ca_expires_ms: Option<u64>,
     /// Open cases, for each kind that has some.
     pub cases: &'a [CaseSumRow],
     /// Live calls.
@@ -414,6 +416,16 @@ fn health(out: &mut String, readings: &MetricsSnapshot<'_>) {
             _ => continue,
         };
         line(out, name, &[("trunk", &trunk.name)], up);
+    }
+    if let Some(expires_ms) = readings.ca_expires_ms {
+        let name = "strowger_ca_expiry_timestamp_seconds";
+        head(
+            out,
+            name,
+            "gauge",
+            "Unix time at which the active cluster CA expires.",
+        );
+        line(out, name, &[], expires_ms / 1_000);
     }
     if let Some(free) = readings.disk_free {
         let name = "strowger_disk_free_bytes";

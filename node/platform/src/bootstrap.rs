@@ -144,10 +144,17 @@ fn write_first_token(data: &Path, identity: &Identity) -> Result<(), OperatorErr
     write_token(data, &vault.admin_token(0))
 }
 
-/// Writes the certificate of the cluster's authority.
-fn write_authority(data: &Path, identity: &Identity) -> Result<(), OperatorError> {
-    let certificate = pem(identity.ca_certificate());
-    write_unless_there(&ca_file(data), &certificate, 0o644)
+/// Writes the certificates of the trusted CAs to `ca.pem`.
+///
+/// # Errors
+/// If the file cannot be written.
+pub fn write_authority(data: &Path, identity: &Identity) -> Result<(), OperatorError> {
+    write_unless_there(&ca_file(data), &ca_bundle(identity), 0o644)
+}
+
+/// The certificates of the trusted CAs in PEM format, the active one first.
+pub fn ca_bundle(identity: &Identity) -> String {
+    identity.ca_bundle().iter().map(|ca| pem(ca)).collect()
 }
 
 /// Writes the URLs of the nodes beside the token. The command line on this machine asks them when this node is dead.

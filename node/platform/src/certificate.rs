@@ -2,9 +2,9 @@
 //! TLS at service addresses.
 //!
 //! A node needs nobody to make them, because every node has the key of the cluster's CA. They are valid
-//! for a year and replaced every month, and as soon as the machine's clock was set right or their names
-//! changed. Open connections go on with the one they began with. Nothing is stored: a node that starts
-//! makes new ones, since it may have moved.
+//! for a year and replaced every month, and as soon as the machine's clock was set right, their names or the
+//! CA changed, or an operator asks. Open connections keep the one they began with. Nothing is stored: a
+//! node that starts makes new ones, since it may have moved.
 //!
 //! Some phones compare the address of their server only with host names. So the certificate for SIP names IPv4
 //! addresses twice, and that for HTTPS does not.
@@ -26,7 +26,7 @@ use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
-use strowger_cluster::identity::{Identity, SanFormat};
+use strowger_cluster::identity::{Keyring, SanFormat};
 use strowger_core::time::TimeMs;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
@@ -46,6 +46,8 @@ struct Source {
     /// in use is replaced at once.
     now: Box<dyn Fn() -> String + Send + Sync>,
     make: Box<Make>,
+    /// Each new generation replaces the certificate too.
+    keyring: Keyring,
     /// They come from the cluster's own authority, which hardly anybody else knows.
     is_private: bool,
     /// The next step for an operator when none can be made.
@@ -55,6 +57,8 @@ struct Source {
 /// The certificate in use, and the way to the next one.
 pub struct Certificate {
     source: Source,
+    /// The cluster CA, while an operator's files have never been usable.
+    fallback: Option<Source>,
     served: Mutex<Served>,
     /// The public DNS name and the certificate installed for it.
     public: Mutex<Option<(String, Arc<CertifiedKey>)>>,
@@ -72,6 +76,7 @@ pub struct Certificates {
 struct Served {
     key: Arc<CertifiedKey>,
     made_of: String,
+    generation: u64,
     made: TimeMs,
     ends: TimeMs,
     is_private: bool,
@@ -122,13 +127,18 @@ impl Certificate {
     ///
     /// # Errors
     /// It cannot be made; the text says why.
-    pub fn for_https(identity: Identity, addresses: &[IpAddr]) -> Result<Arc<Self>, String> {
+    pub fn for_https(
+        keyring: impl Into<Keyring>,
+        addresses: &[IpAddr],
+    ) -> Result<Arc<Self>, String> {
         let names: Vec<String> = addresses.iter().map(ToString::to_string).collect();
         let names = names.join(" ");
+        let keyring: Keyring = keyring.into();
         let source = Source {
             protocol: "HTTPS",
             now: Box::new(move || names.clone()),
-            make: by_cluster(identity, SanFormat::Usual),
+            make: by_cluster(keyring.clone(), SanFormat::Usual),
+            keyring,
             is_private: true,
             next: "restart this node when it has no calls",
         };
@@ -142,15 +152,17 @@ impl Certificate {
     /// # Errors
     /// It cannot be made; the text says why.
     pub fn for_sip(
-        identity: Identity,
+        keyring: impl Into<Keyring>,
         names: impl Fn() -> String + Send + Sync + 'static,
         tls: Option<TlsFiles>,
     ) -> Result<Arc<Self>, String> {
         const PROTOCOL: &str = "SIP over TLS";
+        let keyring: Keyring = keyring.into();
         let ours = Source {
             protocol: PROTOCOL,
             now: Box::new(names),
-            make: by_cluster(identity, SanFormat::AlsoAsNames),
+            make: by_cluster(keyring.clone(), SanFormat::AlsoAsNames),
+            keyring: keyring.clone(),
             is_private: true,
             next: "restart this node when it has no calls",
         };
@@ -162,19 +174,15 @@ impl Certificate {
             protocol: PROTOCOL,
             now: Box::new(move || state_of(&changed)),
             make: Box::new(move |_, _| read(&tls)),
+            keyring,
             is_private: false,
             next: "check the files set under [tls] in the node file",
         };
-        let served = serve(&theirs, wall()).or_else(|_| {
-            // The first look finds that it was made of something else, and tells why.
-            let served = serve(&ours, wall())?;
-            Ok::<_, String>(Served {
-                made_of: String::new(),
-                ..served
-            })
-        })?;
+        // The first look finds that the fallback was made of something else, and tells why.
+        let served = serve(&theirs, wall()).or_else(|_| serve(&ours, wall()))?;
         Ok(Arc::new(Self {
             source: theirs,
+            fallback: Some(ours),
             served: Mutex::new(served),
             public: Mutex::default(),
         }))
@@ -184,6 +192,7 @@ impl Certificate {
         let served = Mutex::new(serve(&source, now)?);
         Ok(Self {
             source,
+            fallback: None,
             served,
             public: Mutex::default(),
         })
@@ -201,8 +210,13 @@ impl Certificate {
 
     /// Replaces it in time, for ever. If that fails, it is an alarm and tried again.
     pub async fn run_renewal(self: Arc<Self>, conditions: NodeAlarms) {
+        let keyring = &self.source.keyring;
+        let mut generation = keyring.generation();
         loop {
-            tokio::time::sleep(limits::CERTIFICATE_LOOK).await;
+            let _ =
+                tokio::time::timeout(limits::CERTIFICATE_LOOK, keyring.changed_since(generation))
+                    .await;
+            generation = keyring.generation();
             self.look(wall(), &conditions);
         }
     }
@@ -226,8 +240,16 @@ impl Certificate {
 
     /// Replaces it if that is due.
     fn renew(&self, now: TimeMs) -> Result<(), String> {
-        if self.is_to_be_replaced(now) {
-            let served = serve(&self.source, now)?;
+        let is_private = self.served.lock().is_private;
+        if let Some(fallback) = self.fallback.as_ref().filter(|_| is_private) {
+            self.renew_from(fallback, now)?;
+        }
+        self.renew_from(&self.source, now)
+    }
+
+    fn renew_from(&self, source: &Source, now: TimeMs) -> Result<(), String> {
+        if self.is_to_be_replaced(source, now) {
+            let served = serve(source, now)?;
             let until = served.ends;
             *self.served.lock() = served;
             let protocol = self.source.protocol;
@@ -245,12 +267,15 @@ impl Certificate {
         }
     }
 
-    fn is_to_be_replaced(&self, now: TimeMs) -> bool {
-        let made_of = (self.source.now)();
+    fn is_to_be_replaced(&self, source: &Source, now: TimeMs) -> bool {
+        let made_of = (source.now)();
         let served = self.served.lock();
         let was_set_back = served.made.since(now) >= limits::CERTIFICATE_BEFORE_MS / 2;
         let is_old = now.since(served.made) >= limits::CERTIFICATE_RENEWAL_MS;
-        is_old || was_set_back || served.made_of != made_of
+        is_old
+            || was_set_back
+            || served.made_of != made_of
+            || served.generation != source.keyring.generation()
     }
 
     fn tell(&self, now: TimeMs, conditions: &NodeAlarms, why: &str) {
@@ -271,11 +296,13 @@ fn serve(source: &Source, now: TimeMs) -> Result<Served, String> {
     let from = now.before(limits::CERTIFICATE_BEFORE_MS);
     let ends = now.plus(limits::CERTIFICATE_VALID_MS);
     let made_of = (source.now)();
+    let generation = source.keyring.generation();
     let key = (source.make)(&made_of, &(from.0 / 1_000..ends.0 / 1_000))?;
     Ok(Served {
         ends: end_of(&key)?,
         key: Arc::new(key),
         made_of,
+        generation,
         made: now,
         is_private: source.is_private,
     })
@@ -297,10 +324,11 @@ fn end_of(key: &CertifiedKey) -> Result<TimeMs, String> {
 }
 
 /// Certificates of the cluster's CA, for names separated by spaces.
-fn by_cluster(identity: Identity, addresses: SanFormat) -> Box<Make> {
+fn by_cluster(keyring: Keyring, addresses: SanFormat) -> Box<Make> {
     Box::new(move |names, valid| {
         let names: Vec<String> = names.split(' ').map(ToOwned::to_owned).collect();
         let names: Vec<String> = names.into_iter().filter(|name| !name.is_empty()).collect();
+        let identity = keyring.identity();
         let made = identity.issue_server_certificate(&names, addresses, valid);
         let (certificate, key) = made.map_err(|error| error.to_string())?;
         let chain = [certificate, identity.ca_certificate().to_vec()];
@@ -358,7 +386,7 @@ mod tests {
     use rustls::client::WebPkiServerVerifier;
     use rustls::client::danger::ServerCertVerifier;
     use rustls_pki_types::{ServerName, UnixTime};
-    use strowger_cluster::identity;
+    use strowger_cluster::identity::{self, Identity};
     use x509_parser::extensions::GeneralName;
 
     use super::*;
@@ -367,9 +395,8 @@ mod tests {
 
     /// A certificate made on day 1,000, and a switch that lets the next ones fail.
     fn certificate() -> (Certificate, Arc<AtomicBool>) {
-        let address = ([127, 0, 0, 1], 7_400).into();
-        let identity = identity::new("lab", 1, address).expect("made");
-        let made = by_cluster(identity, SanFormat::Usual);
+        let keyring = Keyring::from(identity());
+        let made = by_cluster(keyring.clone(), SanFormat::Usual);
         let fails = Arc::new(AtomicBool::new(false));
         let is_failing = Arc::clone(&fails);
         let make = move |names: &str, valid: &Range<u64>| {
@@ -382,6 +409,7 @@ mod tests {
             protocol: "HTTPS",
             now: Box::new(String::new),
             make: Box::new(make),
+            keyring,
             is_private: true,
             next: "wait",
         };

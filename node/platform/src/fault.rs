@@ -102,6 +102,10 @@ pub mod code {
     pub const MIGRATION: &str = "SW0129";
     /// The certificate for HTTPS was not renewed.
     pub const CERTIFICATE: &str = "SW0127";
+    /// The cluster CA expires soon, or has expired.
+    pub const CA_EXPIRY: &str = "SW1252";
+    /// A step of a CA rotation was refused.
+    pub const CA_ROTATION: &str = "SW1253";
     /// The certificate of the public DNS name expires soon or is unusable.
     pub const PUBLIC_CERTIFICATE: &str = "SW0735";
     /// HTTPS cannot be served on a service address.

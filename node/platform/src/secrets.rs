@@ -1,6 +1,6 @@
 //! Secrets: sealed before they are proposed, opened only in memory.
 //!
-//! All keys are derived from the key of the cluster's authority, which every member has and
+//! All keys are derived from the key of the cluster's founding CA, which every member has and
 //! which never enters the log. The secret of an extension is its digest HA1 for each algorithm
 //! (RFC 7616 §3.4.2, RFC 8760), not its password. Passwords are stored of our accounts at carriers,
 //! because the carrier's realm is not known before it asks, and of phones that set themselves up,
@@ -16,13 +16,14 @@
 mod login;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use chacha20poly1305::aead::{Aead, KeyInit, Payload};
 use chacha20poly1305::{XChaCha20Poly1305, XNonce};
 use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
 use sha2::Digest;
+use strowger_cluster::identity::Keyring;
 use strowger_core::encoding;
 use strowger_core::ids::{
     Extension, LookUpName, Mac, RecordingId, TenantId, TrunkName, WebhookName,
@@ -163,6 +164,8 @@ pub struct Vault {
     token: String,
     /// Key of the later ones.
     renewed: [u8; 32],
+    /// Replaces that key after a CA rotation.
+    keyring: OnceLock<Keyring>,
     sip: [u8; 32],
     opened: RwLock<Opened>,
     nobody: Arc<Credentials>,
@@ -185,10 +188,16 @@ impl Vault {
             seal: XChaCha20Poly1305::new(&seal.into()),
             token: letters(&derive(TOKEN_CONTEXT)),
             renewed: derive(RENEWED_CONTEXT),
+            keyring: OnceLock::new(),
             sip: derive(SIP_CONTEXT),
             opened: RwLock::default(),
             nobody: Arc::new(Credentials::from_password("", "", &generate_password())),
         }
+    }
+
+    /// Follows CA rotations, each of which changes the key of later admin tokens.
+    pub fn follow(&self, keyring: &Keyring) {
+        self.keyring.get_or_init(|| keyring.clone());
     }
 
     /// Credentials that match no password. They are compared when an account does not exist.
@@ -201,7 +210,11 @@ impl Vault {
         if renewals == 0 {
             return self.token.clone();
         }
-        let hash = blake3::keyed_hash(&self.renewed, &renewals.to_be_bytes());
+        let rotated = self
+            .keyring
+            .get()
+            .and_then(|keyring| keyring.admin_key(renewals));
+        let hash = blake3::keyed_hash(&rotated.unwrap_or(self.renewed), &renewals.to_be_bytes());
         letters(hash.as_bytes())
     }
 

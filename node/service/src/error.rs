@@ -166,7 +166,7 @@ impl ApiError {
             code::QUERY_LIMIT => StatusCode::UNPROCESSABLE_ENTITY,
             code::QUERY_UNAVAILABLE => StatusCode::SERVICE_UNAVAILABLE,
             code::FAX_DOCUMENT => StatusCode::UNPROCESSABLE_ENTITY,
-            code::FAX_UNAVAILABLE => StatusCode::CONFLICT,
+            code::CA_ROTATION | code::FAX_UNAVAILABLE => StatusCode::CONFLICT,
             code::OUTCOME_UNKNOWN => StatusCode::GATEWAY_TIMEOUT,
             site if site.starts_with("SW02") => StatusCode::UNPROCESSABLE_ENTITY,
             _ => StatusCode::INTERNAL_SERVER_ERROR,

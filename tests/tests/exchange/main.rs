@@ -20,6 +20,7 @@ mod beside;
 mod bots;
 mod bridge;
 mod builds;
+mod ca_rotation;
 mod call_controls;
 mod call_data;
 mod callback;

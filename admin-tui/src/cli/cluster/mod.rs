@@ -1,5 +1,6 @@
 //! Nodes, quorum and cluster time.
 
 pub mod actor;
+pub mod ca;
 pub mod clock;
 pub mod node;

@@ -1,6 +1,7 @@
 //! `strowger doctor`: checks a running cluster through its API, without changing it.
 
 pub mod audio;
+mod ca;
 mod connectors;
 mod continuous_backup;
 mod networks;
@@ -120,6 +121,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
     if let Some(extensions) = visible(session, ops::extension_list())? {
         checks.push(phones_log_in(&extensions, &overview.alarms).needs_quorum(&overview.alarms));
     }
+    checks.extend(ca::run(session, &overview.alarms, &zone));
     checks.extend(reporting::run(session));
     checks.extend(connectors::run(session, &overview.alarms)?);
     // Older nodes lack this route.

@@ -1,4 +1,4 @@
-//! `strowger certificate …`: the TLS certificate of the public DNS name.
+//! `strowger certificate …`: the TLS certificate of the public DNS name, and renewal of the nodes' own.
 
 use std::path::PathBuf;
 
@@ -24,6 +24,8 @@ pub enum CertificateVerb {
     },
     /// Remove the certificate from all nodes
     Remove,
+    /// Reissue the nodes' own certificates with new keys, without dropping calls
+    Renew,
 }
 
 /// Runs a verb of the certificate.
@@ -39,6 +41,7 @@ pub fn run(session: &Session, verb: CertificateVerb) -> Result<Exit, Failure> {
                 .client
                 .send(ops::certificate_install().json(), &upload)?;
         }
+        CertificateVerb::Renew => return session.list(ops::certificate_renew(), &shape::CA_NODE),
         CertificateVerb::Remove => {
             session.client.call(ops::certificate_remove())?;
             return session.print("certificate removed\n");

@@ -70,6 +70,7 @@ pub fn run(output: Output, given: &CredentialFiles, login: &LoginArgs) -> Result
     let nodes = nodes::find_reachable(&client, limits::ANSWER_TIMEOUT)?;
     let urls: Vec<String> = nodes.iter().map(ToString::to_string).collect();
     let folder = files::save_login(&urls, &token, user.as_deref(), &roots)?;
+    nodes::update_login_ca(&client);
     if user.is_some() && given.token.is_some() {
         eprintln!("note: --token-file and STROWGER_TOKEN_FILE take precedence over this login");
     }

@@ -12,6 +12,30 @@ operations! {
     /// Confirms today's date. Data that has expired by that date is then deleted.
     clock_confirm(): POST "/v1/clock/confirm" body(DateConfirmation) -> ClusterClock,
         "clock confirm" [No, No, No], Standard, errors [400, 503], ui [Destructive];
+    /// Shows the trusted CAs, and how far each node is in a CA rotation.
+    ca_show(): GET "/v1/ca" -> CaStatus,
+        "ca show" [All, All, No], Standard, ui [Hidden];
+    /// Returns the CA certificates that a client should trust.
+    ca_export(): GET "/v1/ca/bundle" -> CaBundle,
+        "ca export" [Yes, Yes, Yes], Standard + Portal, ui [Hidden];
+    /// Starts a CA rotation: stages a new CA, which nodes trust but do not sign with yet.
+    ca_rotate(): POST "/v1/ca/rotate" body(CaRotation) -> CaStatus,
+        "ca rotate" [No, No, No], Standard + Essential, errors [400, 409, 503], ui [Hidden];
+    /// Signs all certificates with the staged CA. Clients that do not trust it can no longer connect.
+    ca_activate(): POST "/v1/ca/activate" body(CaStepOptions) -> CaStatus,
+        "ca activate" [No, No, No], Standard + Essential, errors [409, 503], ui [Hidden];
+    /// Completes a CA rotation: nodes refuse the previous CA for good.
+    ca_retire(): POST "/v1/ca/retire" body(CaStepOptions) -> CaStatus,
+        "ca retire" [No, No, No], Standard + Essential, errors [409, 503], ui [Hidden];
+    /// Signs with the previous CA again. The new one stays staged.
+    ca_rollback(): POST "/v1/ca/rollback" body(CaStepOptions) -> CaStatus,
+        "ca rollback" [No, No, No], Standard + Essential, errors [409, 503], ui [Hidden];
+    /// Discards the staged CA.
+    ca_cancel(): POST "/v1/ca/cancel" body(CaStepOptions) -> CaStatus,
+        "ca cancel" [No, No, No], Standard + Essential, errors [409, 503], ui [Hidden];
+    /// Reissues the peer, HTTPS and SIP certificates of all reachable nodes with new keys. Connections continue.
+    certificate_renew(): POST "/v1/certificate/renew" -> [CaNode],
+        "certificate renew" [No, No, No], Standard + Essential, errors [409, 503], ui [Hidden];
     /// Returns the cluster status.
     cluster_show(): GET "/v1/cluster" -> Cluster,
         "cluster show" [Yes, Yes, No], Standard;

@@ -52,6 +52,7 @@ fn sample() -> String {
         nodes: &BTreeMap::from([("up", 2), ("down", 1)]),
         leads: true,
         disk_free: Some(23),
+        ca_expires_ms: Some(24_000),
         cases: &[CaseSumRow {
             open: 19,
             overdue: 2,
@@ -169,6 +170,7 @@ fn labels_are_escaped_and_names_are_those_of_the_interface() {
         "strowger_trunk_up{trunk=\"up\"} 1\n",
         "strowger_trunk_up{trunk=\"down\"} 0\n",
         "strowger_disk_free_bytes 23\n",
+        "strowger_ca_expiry_timestamp_seconds 24\n",
         "strowger_cases_open{kind=\"complaint\"} 19\n",
         "strowger_cases_overdue{kind=\"complaint\"} 2\n",
     ];

@@ -1,6 +1,7 @@
 //! Nodes, quorum and cluster time.
 
 pub mod availability;
+pub mod ca;
 pub mod liveness;
 pub mod quorum;
 pub mod scrub;

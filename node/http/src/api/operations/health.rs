@@ -118,6 +118,13 @@ pub async fn metrics(Bypass(context): Bypass) -> impl IntoResponse {
         task_restarts: &restarts,
         nodes: &nodes,
         leads: cluster.leader == Some(own) && !reach.cut_off,
+        ca_expires_ms: context
+            .cluster
+            .keyring()
+            .identity()
+            .cas()
+            .active
+            .expires_ms(),
         disk_free: context.blobs.store().free_bytes(),
         cases: &cases,
         calls,

@@ -95,7 +95,6 @@ impl Often {
 #[derive(Debug, SmartDefault)]
 pub struct ProvisioningServer {
     ports: OnceLock<Ports>,
-    authority: OnceLock<String>,
     answered: [AtomicU64; Outcome::ALL.len()],
     #[default(Often::new(limits::PHONE_REQUESTS, limits::PHONE_REQUEST_EVERY))]
     requests: Often,
@@ -115,14 +114,6 @@ impl ProvisioningServer {
     /// Sets them, once.
     pub fn set_ports(&self, ports: Ports) {
         let _ = self.ports.set(ports);
-    }
-
-    /// Sets the certificate of the cluster's authority, in PEM, once.
-    pub fn set_ca_certificate(&self, certificate: &str) {
-        // Some lines before it are for people, and not every phone passes over them.
-        let begins = certificate.find("-----BEGIN").unwrap_or_default();
-        let text = certificate.get(begins..).unwrap_or_default();
-        let _ = self.authority.set(text.to_owned());
     }
 
     /// Requests answered since the node started, by outcome.
@@ -309,7 +300,7 @@ async fn file(
     files.requests.count(source);
     if path.rsplit('/').next() == Some(AUTHORITY) {
         return Ok(File {
-            text: files.authority.get().cloned().ok_or(NO_FILE)?,
+            text: crate::cluster::ca::bare_bundle(context),
             form: TemplateEscaping::Lines,
             outcome: Outcome::Settings,
         });

@@ -1,0 +1,28 @@
+//! The check of the cluster CA.
+
+use jiff::tz::TimeZone;
+use strowger_api::{Alarm, ops};
+
+use super::{Check, Outcome, check};
+use crate::cli::Session;
+use crate::text;
+
+/// `None` for a scoped login, or a node that lacks the route.
+pub(super) fn run(session: &Session, alarms: &[Alarm], zone: &TimeZone) -> Option<Check> {
+    let status = session.client.call(ops::ca_show()).ok()?;
+    let expiry = match &status.certificates.first()?.expires_at {
+        Some(end) => format!("valid until {}", text::local(end, zone)),
+        None => "never expires".to_owned(),
+    };
+    let alarm = alarms.iter().find(|alarm| alarm.code == "SW1252");
+    let outcome = match alarm {
+        Some(alarm) if alarm.severity == "critical" => Outcome::Wrong,
+        Some(_) => Outcome::Warning,
+        None => Outcome::Note,
+    };
+    let found = match &status.next {
+        Some(next) => Some(format!("{expiry}; a new CA is {}: {next}", status.stage)),
+        None => alarm.map(|alarm| format!("{expiry}; {}", alarm.next)),
+    };
+    Some(check("cluster CA", found.as_slice(), expiry).counts_as(outcome))
+}
