@@ -77,6 +77,8 @@ pub struct Checks {
     pub talked: u64,
     /// Calls in which they talk.
     pub talks: Talks,
+    /// Where the service addresses were.
+    pub placements: crate::zones::Placements,
     /// Calls that were rejected at admission.
     pub rejections: crate::rejections::Rejections,
     /// Occurrences by activity.
@@ -145,6 +147,7 @@ impl World {
         }
         self.check_talks(index, state);
         self.check_level(state);
+        self.check_moves(index, state);
     }
 
     /// The leader's state, while there is a majority.
@@ -437,6 +440,7 @@ impl World {
         self.check_jobs(&state.read(), &disk);
         self.check_erasures();
         self.check_upgraded(&state.read());
+        self.check_failed_back(&state.read());
         let mut records: BTreeMap<CallId, u64> = BTreeMap::new();
         for (_, value) in disk.scan(Table::Cdr, &[], None, usize::MAX) {
             if let Some(record) = decode_row::<CdrRow>(&value) {

@@ -46,6 +46,9 @@ impl World {
 
     fn go_wrong(&mut self) {
         let node = self.chance.within(1, self.plan.nodes);
+        if self.plan.zones && self.chance.once_in(300) {
+            return self.lose_zone(node);
+        }
         match self.chance.within(0, 99) {
             0..=29 => {
                 let (power, silent) = (self.chance.once_in(300), self.chance.once_in(200));

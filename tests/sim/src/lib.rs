@@ -25,6 +25,7 @@
 //! | `erasure` | erasures, and the invariant that they leave nothing |
 //! | `upgrade` | a rolling upgrade with a feature level raise |
 //! | `faults` | the faults |
+//! | `zones` | zone loss, and the invariants of failback |
 //! | `apply_faults` | panics and read errors in `apply`, the fence and the repair |
 //! | `rejections` | the invariant that a rejected call never rings |
 //! | `checks` | the properties that must hold all the same |
@@ -79,6 +80,7 @@ mod trace;
 mod upgrade;
 mod voicemail;
 mod world;
+mod zones;
 
 use std::collections::BTreeMap;
 

@@ -70,6 +70,9 @@ pub fn act(action: Action) -> Option<Command> {
 }
 
 fn choose(world: &mut World, state: &State) -> Option<Command> {
+    if let Some(report) = crate::zones::report(&world.plan, state) {
+        return Some(report);
+    }
     let agents: Vec<_> = state.agents.values().collect();
     let agent = world.chance.pick(&agents).map(|row| (*row).clone())?;
     if agent.paused.is_some() || !agent.signed_in {

@@ -21,6 +21,8 @@ pub struct Plan {
     pub kill_every_ms: Option<u64>,
     /// The faults include panics and read errors in `apply`.
     pub apply_faults: bool,
+    /// The nodes have zones, which fail as a whole, and addresses fail back.
+    pub zones: bool,
     /// How many of a thousand messages between phones and exchange are lost at the first attempt.
     pub lost: u64,
     /// Log entries that are kept. A node that is further behind gets a snapshot.
@@ -77,6 +79,7 @@ impl Plan {
             fault_every_ms: chance.span(2_000, 40_000),
             kill_every_ms: None,
             apply_faults: seed.is_multiple_of(3),
+            zones: seed.is_multiple_of(5),
             lost: *chance.pick(&[0, 10, 50, 150]).unwrap_or(&0),
             log_kept: chance.span(20, 2_000),
             agents: chance.within(2, 10),

@@ -148,3 +148,4 @@ mod wide_band;
 mod witness;
 mod working_day;
 mod wrong_clock;
+mod zones;

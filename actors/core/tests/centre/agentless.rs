@@ -437,6 +437,38 @@ fn campaign_calls_avoid_nodes_without_media_cpu() {
 }
 
 #[test]
+fn a_busy_dialer_yields_to_a_failback() {
+    use crate::harness::address;
+
+    for addresses in [1, 2] {
+        let mut world = ivr(|_| {});
+        crate::zones::set_zones(&mut world);
+        crate::zones::edit_site(&mut world, |site| {
+            site.service_addresses.truncate(addresses);
+            site.preferred_zones = [(address(1), "south".to_owned())].into();
+            site.failback_ms = Some(8_000);
+        });
+        // Each attempt starts before the previous one ends.
+        let mut ringing = Vec::new();
+        for lead in 0..12 {
+            add(&mut world, &number(lead));
+            let mut started = round(&mut world);
+            started.retain(|call| !ringing.contains(call));
+            for call in std::mem::replace(&mut ringing, started) {
+                assert!(!world.row(call).moved);
+                world.ends(call, customer(&world, call), Cause::BUSY);
+            }
+            world.advance(5_000);
+        }
+        assert_eq!(
+            world.state(|state| state.holder(address(1))),
+            Some(NodeId(3))
+        );
+        assert!(!ringing.is_empty(), "the dialer continues");
+    }
+}
+
+#[test]
 fn only_a_contacted_lead_can_convert() {
     let mut world = ivr(|_| {});
     let lead = add(&mut world, &number(1));

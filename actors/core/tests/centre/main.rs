@@ -145,5 +145,6 @@ mod trunk;
 mod unanswered;
 mod unreached;
 mod users;
+mod zones;
 
 use strowger_kit::{rows, site, world as harness};

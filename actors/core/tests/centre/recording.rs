@@ -545,6 +545,32 @@ fn nodes_are_woken_when_the_row_of_a_recording_changes() {
 }
 
 #[test]
+fn copies_spread_to_a_second_zone_once_it_is_up() {
+    let mut world = staffed(site_with(RecordRule::Always));
+    let id = recorded(&mut world);
+    let need = |world: &World| {
+        let row = kept(world).pop().expect("it is kept");
+        world.state(|state| {
+            (
+                state.is_under_replicated(&row),
+                state.next_replica_node(&row).map(|node| node.0),
+            )
+        })
+    };
+    crate::zones::set_zones(&mut world);
+    has(&mut world, 1, id, Some(100));
+    assert_eq!(need(&world), (true, Some(3)));
+    world.node_down(3, 1);
+    assert_eq!(need(&world), (true, Some(2)));
+    has(&mut world, 2, id, Some(100));
+    assert_eq!(need(&world), (true, None));
+    world.node_up(3, 2);
+    assert_eq!(need(&world), (true, Some(3)));
+    has(&mut world, 3, id, Some(100));
+    assert_eq!(need(&world), (false, None));
+}
+
+#[test]
 fn a_new_copy_is_made_for_a_removed_node_only() {
     let mut world = staffed(site_with(RecordRule::Always));
     let id = recorded(&mut world);

@@ -15,6 +15,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
+use strowger_core::cluster::zone;
+
 use crate::fault::{OperatorError, code};
 use crate::http_client::oauth::OAuth;
 use crate::http_client::proxy::ProxySettings;

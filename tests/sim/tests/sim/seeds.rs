@@ -81,6 +81,25 @@ fn the_same_seed_is_the_same_run_to_the_last_line() {
 }
 
 #[test]
+fn zones_fail_and_their_addresses_fail_back() {
+    let outcomes = run_all(1..3, |seed| Plan {
+        zones: true,
+        nodes: 5,
+        call_every_ms: 4_000,
+        fault_every_ms: 8_000,
+        first_level: FEATURE_LEVEL,
+        ..brief(seed)
+    });
+    nothing_is_broken(&outcomes);
+    for activity in ["zone losses", "failbacks"] {
+        assert!(
+            outcomes.iter().any(|one| one.counts.contains_key(activity)),
+            "no {activity}"
+        );
+    }
+}
+
+#[test]
 fn some_seeds_of_faults_break_nothing() {
     let mut outcomes = run_all(1..13, |seed| match seed {
         7 => with_channels(seed, 1),

@@ -25,9 +25,13 @@ const DIALER_PAUSE_MS: Range<u64> = RINGING_WAIT_MS..RINGING_WAIT_MS + 120_000;
 impl State {
     /// The calls that keep an address from failing back.
     pub fn failback_blockers(&self, address: IpAddr) -> impl Iterator<Item = &CallRow> {
-        self.live_calls_at(address).filter(move |call| {
-            // A call at another address would stay behind, and lose its leg at this one.
-            !self.can_go_on(call) || call.emergency.is_some() || call.address != address
+        self.live_calls_at(address).filter(|call| {
+            // A call with legs at two addresses needs both on one node; re-INVITEs would not reach every phone.
+            let is_split = call
+                .legs
+                .iter()
+                .any(|leg| leg.is_live() && leg.address.is_some());
+            !self.can_go_on(call) || call.emergency.is_some() || is_split
         })
     }
 
