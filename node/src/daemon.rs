@@ -293,9 +293,8 @@ async fn run_to_end(config: NodeConfig) -> Result<(), OperatorError> {
     tracing::info!("shutting down");
     systemd::notify_stopping();
     tokio::select! {
-        () = node.end() => tracing::info!("ended"),
+        () = node.shutdown() => {}
         () = signals.told() => tracing::warn!("shutdown forced"),
-        () = tokio::time::sleep(limits::DRAIN_TIMEOUT) => tracing::warn!("shutdown timed out"),
     }
     match removed {
         None => Ok(()),
@@ -418,6 +417,7 @@ impl Node {
             shown: Some(Arc::clone(&own) as Arc<dyn ResolvesClientCert>),
             disk: Arc::new(DiskWatch::new(&config.data)),
             name_servers: config.name_servers.clone(),
+            routing: config.routing.clone(),
             witness: config.witness,
             zone: config.zone.clone(),
             archive: archive.clone(),
@@ -618,6 +618,17 @@ impl Node {
                 Some(why) if repair::staging_dir(&config.data).exists() => return why,
                 Some(_) => tokio::time::sleep(Duration::from_millis(100)).await,
             }
+        }
+    }
+
+    /// Ends the node, and only then waits for the address hook, which must not delay the failover.
+    async fn shutdown(self) {
+        let hook = Arc::clone(&self.telephony.shared().address_hook);
+        let ended = tokio::time::timeout(limits::DRAIN_TIMEOUT, self.end()).await;
+        hook.shutdown().await;
+        match ended {
+            Ok(()) => tracing::info!("ended"),
+            Err(_) => tracing::warn!("shutdown timed out"),
         }
     }
 

@@ -622,6 +622,9 @@ pub struct Site {
     pub service_addresses: Vec<IpAddr>,
     /// How calls follow when a service address gets another holder.
     pub takeover: FailoverMode,
+    /// Service addresses in these networks are routed.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub routed_networks: Vec<ipnet::IpNet>,
     /// The zone to which a service address fails back.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub preferred_zones: BTreeMap<IpAddr, String>,
@@ -798,6 +801,13 @@ pub struct Site {
 }
 
 impl Site {
+    /// True for a service address that moves by a routing protocol or hook.
+    pub fn is_routed(&self, address: IpAddr) -> bool {
+        self.routed_networks
+            .iter()
+            .any(|network| network.contains(&address))
+    }
+
     /// Music for a party on hold in a call of this queue, or of none.
     pub fn hold_music(&self, queue: Option<&QueueName>) -> Option<BlobId> {
         let queue = queue.and_then(|queue| self.queues.get(queue));

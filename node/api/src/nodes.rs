@@ -63,6 +63,9 @@ pub struct Cluster {
 pub struct ServiceAddress {
     /// IP address.
     pub address: String,
+    /// True if it moves by BGP or a hook instead of ARP.
+    #[serde(default)]
+    pub routed: bool,
     /// Holder; `null` while no node can hold it.
     pub node: Option<String>,
     /// Incremented when the holder changes.

@@ -72,6 +72,12 @@ pub mod code {
     pub const SITE_ADDRESS: &str = "SW0119";
     /// A node cannot have a service address; another one has it.
     pub const ADDRESS_BARRED: &str = "SW0120";
+    /// A node has no BGP session for a routed service address.
+    pub const BGP_DOWN: &str = "SW1233";
+    /// The address hook failed.
+    pub const ADDRESS_HOOK: &str = "SW1234";
+    /// A node cannot check its BGP sessions.
+    pub const BGP_UNKNOWN: &str = "SW1235";
     /// Little room is left on the disk of a node.
     pub const DISK_LOW: &str = "SW0122";
     /// The disk of a node is nearly full: it refuses new work.

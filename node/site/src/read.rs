@@ -51,6 +51,7 @@ pub(super) const CLUSTER: &[GlobalKey] = &[
         |site| &mut site.takeover,
     )
     .since(1),
+    super::whole::ROUTED_NETWORKS,
     GlobalKey::custom(
         "preferred_zones",
         "{\"192.0.2.10\" = \"north\"}",

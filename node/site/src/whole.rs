@@ -3,7 +3,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use strowger_core::site::{DigestAlgorithm, Site};
+use strowger_core::site::{DigestAlgorithm, FailoverMode, Site};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
@@ -17,6 +17,42 @@ pub(super) const LISTENING: GlobalKey = GlobalKey::enumeration(
     |site| &mut site.listening,
 )
 .since(1);
+
+pub(super) const ROUTED_NETWORKS: GlobalKey = GlobalKey::texts(
+    "routed_networks",
+    "[\"198.51.100.0/24\"]",
+    "service addresses in these networks move by BGP or an address hook, so the nodes need no shared subnet",
+    |_, site, texts| {
+        site.routed_networks = texts.iter().map(|text| routed_network(text, site.takeover)).collect::<Result<_, _>>()?;
+        Ok(())
+    },
+)
+.since(3);
+
+fn routed_network(
+    text: &Located<String>,
+    takeover: FailoverMode,
+) -> Result<ipnet::IpNet, OperatorError> {
+    let network: ipnet::IpNet = parse_value(text, "a network such as 198.51.100.0/24")?;
+    if takeover == FailoverMode::Reinvite {
+        let what =
+            "`routed_networks` conflicts with takeover = \"reinvite\", where addresses do not move";
+        return Err(value_error(
+            what.to_owned(),
+            "set takeover = \"address\"",
+            &text.place,
+        ));
+    }
+    if network.addr().is_loopback() || network.network().is_unspecified() {
+        let what = format!("{network} cannot be routed to a node");
+        return Err(value_error(
+            what,
+            "name the network of the service addresses",
+            &text.place,
+        ));
+    }
+    Ok(network.trunc())
+}
 
 pub(super) fn service_addresses(texts: &[Located<String>]) -> Result<Vec<IpAddr>, OperatorError> {
     let mut addresses: Vec<IpAddr> = Vec::with_capacity(texts.len());

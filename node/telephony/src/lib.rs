@@ -37,6 +37,7 @@ use strowger_dialplan::directory::DirectoryCache;
 use strowger_lookup::Lookups;
 use strowger_media::{Engine, EngineConfig, Recorder};
 use strowger_platform::alarms::NodeAlarms;
+use strowger_platform::config::routing::RoutingConfig;
 use strowger_platform::disk::DiskWatch;
 use strowger_platform::object_store::Archive;
 use strowger_platform::secrets::Vault;
@@ -57,6 +58,8 @@ use self::signalling::handler::SipHandler;
 use self::survivability::Survivability;
 use self::survivability::log::LocalLog;
 use crate::audio::{playback, quality, rtp_timeout};
+use crate::failover::address_hook::AddressHook;
+use crate::failover::host_routes::HostRoutes;
 use crate::failover::{interface, membership, orphaned_legs, peer_relay};
 use crate::registrar::{displaced, ignored_challenge, mass_expiry, unknown_extension};
 use crate::security::{bans, extension_limits, failed_logins, guests, return_routability};
@@ -97,6 +100,8 @@ pub struct TelephonyDeps {
     pub disk: Arc<DiskWatch>,
     /// Name servers that are asked for the hosts of trunks; those of the machine if none are given.
     pub name_servers: Vec<SocketAddr>,
+    /// BGP peers and the address hook.
+    pub routing: RoutingConfig,
     /// The node votes, but carries no calls or recordings.
     pub witness: bool,
     /// Its failure domain.
@@ -198,6 +203,11 @@ pub struct Shared {
     pub disk: Arc<DiskWatch>,
     /// Service addresses this process put on the machine's interfaces.
     pub interfaces: Arc<interface::Interfaces>,
+    /// The same for routed addresses.
+    host_routes: HostRoutes,
+    routing: RoutingConfig,
+    /// Moves addresses in the operator's network.
+    pub address_hook: Arc<AddressHook>,
     /// The runtime of telephony. A connection opened on another one would end with that one.
     pub runtime: tokio::runtime::Handle,
     /// Set when telephony stops, so that no address is bound again.
@@ -323,6 +333,12 @@ impl Telephony {
             conditions.clone(),
         );
         let (names, interfaces) = (Arc::default(), Arc::default());
+        let address_hook = Arc::new(AddressHook::new(
+            parts.routing.hook.clone(),
+            parts.node,
+            parts.disk.dir(),
+            conditions.clone(),
+        ));
         let build = |state: SharedState, log: SharedProposer, is_local: bool| {
             let (reports, reported) = mpsc::unbounded_channel();
             let shared = Arc::new(Shared {
@@ -373,6 +389,9 @@ impl Telephony {
                 told: parking_lot::Mutex::default(),
                 disk: parts.disk.clone(),
                 interfaces: Arc::clone(&interfaces),
+                host_routes: HostRoutes::default(),
+                routing: parts.routing.clone(),
+                address_hook: Arc::clone(&address_hook),
                 runtime: tokio::runtime::Handle::current(),
                 stopped: std::sync::atomic::AtomicBool::new(false),
                 endpoint: std::sync::OnceLock::new(),
@@ -449,6 +468,8 @@ impl Telephony {
         }
         self.shared.engine.stop();
         self.shared.interfaces.remove_all().await;
+        self.shared.host_routes.remove_all().await;
+        self.shared.address_hook.stop();
         // Phones that connect again at once are not refused until the addresses are off the interfaces.
         drop(vacated);
         failover::reset_filter::remove(&self.shared).await;

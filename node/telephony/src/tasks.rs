@@ -6,7 +6,9 @@ use std::sync::Arc;
 use strowger_actors::wake::WakeHub;
 
 use crate::audio::{no_audio_alarm, overload, playback, quality, rtp_timeout};
-use crate::failover::{address_probes, addresses, host_status, orphaned_legs, reset_filter};
+use crate::failover::{
+    address_probes, addresses, host_status, orphaned_legs, reset_filter, routed,
+};
 use crate::presence::blf_mwi;
 use crate::security::{bans, failed_logins, known_peers};
 use crate::trunk::{dns, rejections, route_check};
@@ -53,6 +55,8 @@ pub(crate) fn start(
         dns::run(shared, wakes, name_servers.clone())
     });
     shared.spawn_woken("service-addresses", wakes, addresses::run);
+    shared.spawn("host-routes", routed::maintain);
+    shared.spawn_woken("address-routing", wakes, routed::monitor);
     shared.spawn_woken("reset-filter", wakes, reset_filter::run);
     shared.spawn_woken("orphaned-legs", wakes, orphaned_legs::run);
     shared.spawn_woken("blf", wakes, blf_mwi::run);

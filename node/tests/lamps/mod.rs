@@ -79,6 +79,7 @@ async fn telephony(bench: &Bench, port: u16) -> Telephony {
         shown: None,
         disk: Arc::new(DiskWatch::new(bench._folder.path())),
         name_servers: Vec::new(),
+        routing: Default::default(),
         witness: false,
         zone: None,
         archive: None,

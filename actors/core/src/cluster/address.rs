@@ -79,6 +79,13 @@ pub struct AddressRow {
     pub holder: Option<NodeId>,
     /// Rises when the holder changes.
     pub epoch: u32,
+    /// Orders its holders for the routers: the Unix time of the last move, and at least one more than before. Unlike
+    /// the epoch, it keeps rising after a restore, or when the address is removed and added again.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub serial: u32,
+    /// It moves by a routing protocol or hook, not by ARP.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub routed: bool,
     /// When its holder died last.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub lost_at: TimeMs,

@@ -130,9 +130,18 @@ pub enum AddressBarReason {
     Answers([u8; 6]),
     /// The system refuses it for another reason.
     Refused,
+    /// The address is routed, and the machine has no BGP session that could announce it.
+    NoBgpSession,
+    /// The address hook keeps failing to acquire it.
+    HookFailed,
 }
 
 impl AddressBarReason {
+    /// True if the node can bind the address but gets no traffic, so that its calls would survive a short wait.
+    pub fn is_outage(&self) -> bool {
+        matches!(self, Self::LinkDown | Self::NoBgpSession | Self::HookFailed)
+    }
+
     /// The next step for an operator.
     pub fn remedy(&self) -> &'static str {
         match self {
@@ -147,6 +156,10 @@ impl AddressBarReason {
             Self::PortTaken => "stop the other process, or move it to another port",
             Self::Answers(_) => "choose an unused address, or remove it from the other host",
             Self::Refused => "see SW0107 in that node's log",
+            Self::NoBgpSession => {
+                "start the routing daemon on that node, and check `birdc show protocols`"
+            }
+            Self::HookFailed => "see SW1234 in that node's log, and fix the hook",
         }
     }
 }
@@ -160,6 +173,8 @@ impl fmt::Display for AddressBarReason {
             Self::NoRights => "its daemon lacks the capabilities CAP_NET_ADMIN and CAP_NET_RAW",
             Self::PortTaken => "another program on its machine uses the SIP port",
             Self::Refused => "its system refuses the address",
+            Self::NoBgpSession => "it has no BGP session",
+            Self::HookFailed => "its address hook failed",
             Self::Answers(mac) => {
                 let [a, b, c, d, e, f] = mac;
                 return write!(

@@ -26,6 +26,9 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("MessageContent.notices", 3),
     ("MessageContent.original", 3),
     ("Attempt.result", 3),
+    ("AddressRow.routed", 3),
+    ("AddressRow.serial", 3),
+    ("Site.routed_networks", 3),
     ("AskSpec.accept", 3),
     ("AttachmentRow.hash", 3),
     ("Binding.token", 3),
@@ -254,6 +257,7 @@ variants! {
     }
     crate::cluster::host::AddressBarReason as Bar {
         1: NotHere NoNetwork LinkDown NoRights PortTaken Answers Refused;
+        3: NoBgpSession HookFailed;
     }
     crate::cluster::host::DiskStatus as Disk { 1: Fine Low Full; }
     crate::conversation::CloseReason as CloseReason {

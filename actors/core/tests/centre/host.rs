@@ -283,3 +283,55 @@ fn journalled_cdr_is_stored_once() {
         1
     );
 }
+
+fn routed_site(address: &str) -> Site {
+    let mut site = site_at(FailoverMode::Address, &["127.0.1.1", address]);
+    site.routed_networks = vec![ip(address).into()];
+    site
+}
+
+#[test]
+fn routed_address_must_be_outside_the_nodes_subnets() {
+    let mut world = World::new();
+    for node in 1..=3 {
+        told(&mut world, node, "192.0.2.4/24", DiskStatus::Fine);
+    }
+    let error =
+        |address: &str| world.state(|state| state.site_address_error(&routed_site(address)));
+    assert_eq!(error("198.51.100.7"), None);
+    assert_eq!(error("2001:db8::7"), None);
+    assert!(error("192.0.2.9").is_some_and(|why| why.contains("subnet 192.0.2.0/24")));
+}
+
+#[test]
+fn routed_serial_rises_even_when_the_epoch_restarts() {
+    let mut world = World::new();
+    let at = ip("198.51.100.7");
+    let row = |world: &World| world.state(|state| state.addresses[&at].clone());
+    world.apply_site(routed_site("198.51.100.7"), 1);
+    let first = row(&world);
+    world.node_down(first.holder.expect("held").0, 1);
+    let second = row(&world);
+    assert!(second.routed && second.serial > first.serial);
+    world.apply_site(routed_site("198.51.100.8"), 2);
+    world.advance(5_000);
+    world.apply_site(routed_site("198.51.100.7"), 3);
+    let third = row(&world);
+    assert!(third.epoch < second.epoch && third.serial > second.serial);
+}
+
+#[test]
+fn routed_outage_hands_over_until_the_last_node_keeps_the_address() {
+    for why in [AddressBarReason::NoBgpSession, AddressBarReason::HookFailed] {
+        let (mut world, at) = (World::new(), address(1));
+        for is_last in [false, false, true] {
+            let before = holder(&world, at).expect("held");
+            says(&mut world, before.0, at, Some(why.clone()));
+            assert_eq!(holder(&world, at) == Some(before), is_last);
+        }
+        assert_eq!(
+            world.state(|state| state.addresses[&at].trouble.clone()),
+            Some(why)
+        );
+    }
+}

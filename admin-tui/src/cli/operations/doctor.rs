@@ -7,6 +7,7 @@ mod continuous_backup;
 mod networks;
 pub mod reachability;
 mod reporting;
+mod routing;
 mod scrub;
 mod zones;
 
@@ -122,6 +123,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
         checks.push(phones_log_in(&extensions, &overview.alarms).needs_quorum(&overview.alarms));
     }
     checks.extend(ca::run(session, &overview.alarms, &zone));
+    checks.extend(routing::run(&cluster, &nodes, &overview.alarms));
     checks.extend(reporting::run(session));
     checks.extend(connectors::run(session, &overview.alarms)?);
     // Older nodes lack this route.

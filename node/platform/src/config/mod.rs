@@ -9,6 +9,7 @@ mod environment;
 pub mod oidc;
 mod outbound;
 pub mod reporting;
+pub mod routing;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -73,6 +74,8 @@ pub struct NodeConfig {
     pub name_servers: Vec<SocketAddr>,
     /// Command line of the program that speaks texts.
     pub voice: String,
+    /// BGP peers and the address hook.
+    pub routing: routing::RoutingConfig,
     /// Addresses and ports it listens on.
     pub listen: ListenConfig,
     /// Limits for outsiders.
@@ -313,6 +316,12 @@ fn read(
     let moved = read_moved(&mut node)?;
     let name_servers = read_name_servers(&mut node)?;
     let voice = read_voice(&mut node)?;
+    let hook = root.section("address_hook")?;
+    let routing = routing::read(
+        &mut node,
+        hook.unwrap_or_else(|| empty("[address_hook]")),
+        folder,
+    )?;
     node.finish()?;
     let mut listen = root.section("listen")?.unwrap_or_else(|| empty("[listen]"));
     let mut limits = root.section("limits")?.unwrap_or_else(|| empty("[limits]"));
@@ -337,6 +346,7 @@ fn read(
         moved,
         name_servers,
         voice,
+        routing,
         listen: read_listen(&mut listen)?,
         limits: read_limits(&mut limits)?,
         log: read_log(&mut log, folder)?,

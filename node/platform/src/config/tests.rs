@@ -202,6 +202,12 @@ fn mistakes_are_named_with_their_place() {
             "node.toml:3",
             "192.0.2.53",
         ),
+        (
+            edit("id = 2", "bgp_peers = [\"10.9.0.1\"]\nid = 2"),
+            "SW0104",
+            "node.toml:3",
+            "NETWORK=ROUTER",
+        ),
         (edit("id = 2", ""), "SW0104", "node.toml:2", "add id = 1"),
         (edit("id = 2", "id = = 2"), "SW0102", "node.toml:3", "TOML"),
         (

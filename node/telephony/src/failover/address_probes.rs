@@ -3,6 +3,7 @@
 //!
 //! Silence counts only while a third node answers. Otherwise the fault may lie here, or all firewalls let in only the
 //! networks of phones and carriers. So this needs three nodes, and all of them in one network (`takeover = "address"`).
+//! Routed addresses are not probed, since nodes need no route to them.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -101,7 +102,7 @@ fn held_elsewhere(state: &State, own: NodeId) -> Vec<Held> {
         return Vec::new();
     }
     let rows = state.addresses.values();
-    let served = rows.filter(|row| row.trouble.is_none());
+    let served = rows.filter(|row| row.trouble.is_none() && !row.routed);
     let held = served.filter_map(|row| {
         let holder = row.holder.filter(|holder| *holder != own)?;
         let address = row.address;

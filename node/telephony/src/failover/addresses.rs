@@ -4,7 +4,7 @@
 //! are made equal to those that the state gives this node. An address that another process
 //! still has is tried again: its old holder is about to close it, or is dead. An address that
 //! this machine does not have is put on the interface of its network (`takeover = "address"`,
-//! see `interface`).
+//! see `interface`), or on `lo` if it is routed (`host_routes`).
 //!
 //! If this node cannot have an address, it gives the address up and tells the others why, and
 //! another node gets it. When the reason is gone, it tells them that as well.
@@ -29,9 +29,10 @@ use strowger_sip::sdp;
 use strowger_sip::transport::{BindError, VacatedListeners};
 use tracing::{debug, info, warn};
 
+use super::address_hook::Tenure;
 use super::checkpoint::Checkpoint;
 use super::interface::{self, AddAddressError, RENEWAL};
-use super::stale_connections;
+use super::{host_routes, stale_connections};
 use crate::network::nat;
 use crate::{Shared, SipPorts, legs};
 
@@ -102,6 +103,8 @@ struct Notes {
     swept: bool,
     /// Addresses still to be bound whose RTP ports are reserved already.
     kept: BTreeSet<IpAddr>,
+    /// The addresses that are bound, as last published.
+    published: BTreeMap<IpAddr, Tenure>,
     /// Since when there is trouble with an address, or when it was last reported.
     trouble: BTreeMap<IpAddr, Instant>,
     /// Since when another program has a port at which only some phones connect.
@@ -141,7 +144,9 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
     if !notes.swept && !all.is_empty() {
         notes.swept = true;
         shared.interfaces.remove_stale(&all, &held).await;
+        remove_stale_routes(shared, &held).await;
     }
+    release_routes(shared, endpoint, &rows).await;
     let bound: BTreeSet<IpAddr> = endpoint.bound_addresses().into_iter().collect();
     for address in bound.difference(&held) {
         release(shared, endpoint, *address).await;
@@ -177,12 +182,7 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
                 info!(%address, "service address acquired");
                 notes.kept.remove(address);
                 notes.trouble.remove(address);
-                let (shared, address, epoch) = (Arc::clone(shared), *address, row.epoch);
-                tokio::spawn(async move {
-                    // Before the address is announced, phones would connect to its last machine, and be refused.
-                    legs::wait_resumed(Arc::clone(&shared), address, epoch).await;
-                    stale_connections::reset_connections(shared, address).await;
-                });
+                publish(shared, notes, row);
             }
             Err(why) => {
                 done = false;
@@ -190,7 +190,70 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
             }
         }
     }
+    republish(shared, notes, &rows, &endpoint.bound_addresses());
     done
+}
+
+/// Announces a bound address once its calls have resumed, and resets the connections to its last holder.
+fn publish(shared: &Arc<Shared>, notes: &mut Notes, row: &AddressRow) {
+    let (address, epoch, serial) = (row.address, row.epoch, row.serial);
+    let med = host_routes::metric(serial);
+    notes.published.insert(address, Tenure { epoch, med });
+    let shared = Arc::clone(shared);
+    tokio::spawn(async move {
+        // Before the address is announced, phones would connect to its last machine, and be refused.
+        legs::wait_resumed(Arc::clone(&shared), address, epoch).await;
+        shared.host_routes.announce(address, serial).await;
+        stale_connections::reset_connections(shared, address).await;
+    });
+}
+
+/// Publishes addresses that left and returned between two checks, and brings the hook up to date.
+fn republish(
+    shared: &Arc<Shared>,
+    notes: &mut Notes,
+    held: &BTreeMap<IpAddr, AddressRow>,
+    bound: &[IpAddr],
+) {
+    notes.published.retain(|address, _| bound.contains(address));
+    for row in bound.iter().filter_map(|address| held.get(address)) {
+        if notes
+            .published
+            .get(&row.address)
+            .is_none_or(|tenure| tenure.epoch != row.epoch)
+        {
+            publish(shared, notes, row);
+        }
+    }
+    let mut floating = notes.published.clone();
+    floating.retain(|address, _| !shared.state.read().may_be_barred(*address));
+    shared
+        .address_hook
+        .reconcile(&floating, &Arc::downgrade(shared));
+}
+
+/// Removes the routed addresses that a previous process left.
+async fn remove_stale_routes(shared: &Shared, held: &BTreeSet<IpAddr>) {
+    let routed: BTreeSet<IpAddr> = {
+        let state = shared.state.read();
+        let rows = state.addresses.values().filter(|row| row.routed);
+        rows.map(|row| row.address).collect()
+    };
+    for address in routed.difference(held) {
+        shared.host_routes.remove(*address).await;
+    }
+}
+
+/// Releases the routed addresses that this node has lost, and bound ones that have become or ceased to be routed.
+async fn release_routes(shared: &Shared, endpoint: &Endpoint, held: &BTreeMap<IpAddr, AddressRow>) {
+    let added = shared.host_routes.addresses().await;
+    let mut all = BTreeSet::from_iter(endpoint.bound_addresses());
+    all.extend(added.iter().copied());
+    for address in all {
+        if added.contains(&address) != held.get(&address).is_some_and(|row| row.routed) {
+            release(shared, endpoint, address).await;
+        }
+    }
 }
 
 /// Stops serving an address that this node does not hold any more. Phones that lose their connection with it
@@ -198,6 +261,9 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
 /// their addresses, so there the next holder can serve it a moment later.
 async fn release(shared: &Shared, endpoint: &Endpoint, address: IpAddr) {
     let vacated = endpoint.unbind(address).await;
+    if shared.host_routes.addresses().await.contains(&address) {
+        shared.host_routes.remove(address).await;
+    }
     shared.interfaces.remove_address(address).await;
     if let Some(vacated) = vacated.filter(VacatedListeners::had_connections) {
         tokio::spawn(async move {
@@ -252,6 +318,12 @@ async fn take(shared: &Arc<Shared>, row: &AddressRow) -> Result<(), Trouble> {
     };
     let moves = !shared.state.read().may_be_barred(address);
     let bind = || endpoint.bind_ports(address, &shared.ports.for_address(address));
+    if row.routed {
+        let added = shared.host_routes.add(address).await;
+        added.map_err(|why| Trouble::of_lift(&why))?;
+        return bind().map(drop).map_err(|why| Trouble::of_bind(&why));
+    }
+    shared.host_routes.unblock(address).await;
     match bind() {
         Ok(_) if moves => {
             let interfaces = Arc::clone(&shared.interfaces);
@@ -315,7 +387,7 @@ async fn trouble(shared: &Shared, notes: &mut Notes, address: IpAddr, trouble: T
 }
 
 /// Tells the other nodes that this node cannot have an address.
-async fn give_up(shared: &Shared, address: IpAddr, why: AddressBarReason) {
+pub(super) async fn give_up(shared: &Shared, address: IpAddr, why: AddressBarReason) {
     let command = Command::AddressBarred {
         node: shared.node,
         incarnation: shared.cluster.incarnation(),
@@ -337,23 +409,18 @@ async fn leave_unreachable(shared: &Shared, notes: &mut Notes) {
             let kept = {
                 let state = shared.state.read();
                 let row = state.addresses.get(&address);
-                row.is_some_and(|row| row.holder == Some(shared.node) && row.trouble.is_some())
+                row.is_some_and(|row| {
+                    row.holder == Some(shared.node)
+                        && row.trouble == Some(AddressBarReason::LinkDown)
+                })
             };
             if kept {
                 say_free(shared, address).await;
             }
             continue;
         };
-        // If all nodes know that no other node can have the address, there is nothing to report.
-        let known = {
-            let state = shared.state.read();
-            let row = state.addresses.get(&address);
-            row.is_some_and(|row| {
-                let mut others = state.nodes.values().filter(|node| node.id != shared.node);
-                row.trouble.is_some()
-                    && others.all(|node| !node.up || row.barred.contains_key(&node.id))
-            })
-        };
+        let row = shared.state.read().addresses.get(&address).cloned();
+        let known = row.is_some_and(|row| is_last_resort(shared, &row));
         if shared.cluster.can_act() && !known {
             let trouble = Trouble {
                 bar: AddressBarReason::LinkDown,
@@ -363,6 +430,14 @@ async fn leave_unreachable(shared: &Shared, notes: &mut Notes) {
             self::trouble(shared, notes, address, trouble).await;
         }
     }
+}
+
+/// True if this node's fault is committed and no other node can take the address, so that there is nothing to report.
+pub(super) fn is_last_resort(shared: &Shared, row: &AddressRow) -> bool {
+    let state = shared.state.read();
+    let mut others = state.nodes.values().filter(|node| node.id != shared.node);
+    row.trouble.is_some()
+        && others.all(|node| !node.is_serving() || row.barred.contains_key(&node.id))
 }
 
 /// Closes the sockets of addresses that have disappeared from their interface, so that the next
@@ -476,22 +551,25 @@ pub(crate) async fn recheck_barred(shared: Arc<Shared>) {
 /// Reports the service addresses of other nodes that this node could not take over. So the others
 /// give them to nodes that can have them, and operators learn it before a node fails.
 async fn foresee(shared: &Shared, doubts: &mut BTreeSet<IpAddr>) {
-    let others: Vec<IpAddr> = {
+    let others: BTreeMap<IpAddr, bool> = {
         let state = shared.state.read();
+        if state.nodes.get(&shared.node).is_some_and(|own| own.witness) {
+            return;
+        }
         let rows = state.addresses.values().filter(|row| {
             row.holder.is_some_and(|holder| holder != shared.node)
                 && !row.barred.contains_key(&shared.node)
                 && !state.may_be_barred(row.address)
         });
-        rows.map(|row| row.address).collect()
+        rows.map(|row| (row.address, row.routed)).collect()
     };
-    doubts.retain(|address| others.contains(address));
-    for address in others {
+    doubts.retain(|address| others.contains_key(address));
+    for (address, is_routed) in others {
         // Nodes on one machine share its addresses: one that is here can be had.
         if address.is_loopback() || interface::is_local_address(address) {
             continue;
         }
-        let bar = match interface::reachability_error(address) {
+        let bar = match interface::reachability_error(address).filter(|_| !is_routed) {
             Some(why) => Some(why.to_bar()),
             None if !strowger_platform::networks::can_move_addresses() => {
                 Some(AddressBarReason::NoRights)
@@ -511,7 +589,7 @@ async fn foresee(shared: &Shared, doubts: &mut BTreeSet<IpAddr>) {
 }
 
 /// Tells the other nodes that this node can have an address again.
-async fn say_free(shared: &Shared, address: IpAddr) {
+pub(super) async fn say_free(shared: &Shared, address: IpAddr) {
     let command = Command::AddressFree {
         node: shared.node,
         incarnation: shared.cluster.incarnation(),
@@ -532,10 +610,12 @@ async fn can_have(
     settled: bool,
 ) -> bool {
     let address = row.address;
-    let is_reachable = || interface::reachability_error(address).is_none();
+    let is_reachable = || row.routed || interface::reachability_error(address).is_none();
     match why {
         // A running process gains no capabilities.
         AddressBarReason::NoRights => false,
+        // `routed::monitor` lifts these.
+        AddressBarReason::NoBgpSession | AddressBarReason::HookFailed => false,
         AddressBarReason::NotHere => interface::is_local_address(address),
         AddressBarReason::NoNetwork | AddressBarReason::LinkDown => is_reachable(),
         AddressBarReason::Refused => settled && is_reachable(),

@@ -69,7 +69,7 @@ pub enum AddAddressError {
     /// No interface that is up reaches its network.
     #[error(
         "{0} is not in the subnet of any local interface; use service addresses in the nodes' \
-         subnet, or set takeover = \"reinvite\""
+         subnet, list their network in routed_networks, or set takeover = \"reinvite\""
     )]
     NoNetwork(IpAddr),
     /// The interface that reaches its network is down or has no carrier.
@@ -95,7 +95,7 @@ pub enum AddAddressError {
 }
 
 impl AddAddressError {
-    fn of(what: &'static str, error: &io::Error) -> Self {
+    pub(super) fn of(what: &'static str, error: &io::Error) -> Self {
         if error.kind() == io::ErrorKind::PermissionDenied {
             return Self::NoRights(what);
         }
@@ -198,7 +198,7 @@ impl Interfaces {
     ) -> Result<(), AddAddressError> {
         let nic = nic_of(address)?;
         let kernel = self.kernel().await?;
-        put(&kernel.handle, address, nic).await?;
+        put(&kernel.handle, address, nic.index).await?;
         self.yielded.lock().remove(&address);
         if self.lifted.lock().insert(address, nic).is_none() {
             self.rivals.forget(address);
@@ -273,7 +273,7 @@ impl Interfaces {
         let Ok(kernel) = self.kernel().await else {
             return;
         };
-        if let Ok(Some(message)) = find(&kernel.handle, address, nic).await
+        if let Ok(Some(message)) = find(&kernel.handle, address, nic.index).await
             && has_lifetime(&message)
             && let Err(why) = self.add_address(address).await
         {
@@ -319,10 +319,10 @@ impl Interfaces {
             lifted.iter().map(|(at, nic)| (*at, *nic)).collect()
         };
         for (address, nic) in lifted {
-            if !sure && !matches!(find(&kernel.handle, address, nic).await, Ok(Some(_))) {
+            if !sure && !matches!(find(&kernel.handle, address, nic.index).await, Ok(Some(_))) {
                 continue;
             }
-            if let Err(why) = put(&kernel.handle, address, nic).await {
+            if let Err(why) = put(&kernel.handle, address, nic.index).await {
                 warn!(code = "SW0107", %address, %why, "cannot renew service address");
             }
         }
@@ -342,7 +342,7 @@ impl Interfaces {
             return;
         };
         for (address, nic) in stale {
-            if let Ok(Some(message)) = find(&kernel.handle, address, nic).await
+            if let Ok(Some(message)) = find(&kernel.handle, address, nic.index).await
                 && has_lifetime(&message)
             {
                 info!(%address, "removed a stale service address left by a previous process");
@@ -355,7 +355,7 @@ impl Interfaces {
         let Ok(kernel) = self.kernel().await else {
             return;
         };
-        let found = find(&kernel.handle, address, nic).await;
+        let found = find(&kernel.handle, address, nic.index).await;
         let removed = match found {
             Ok(Some(message)) => kernel.handle.address().del(message).execute().await,
             Ok(None) => Ok(()),
@@ -533,12 +533,17 @@ fn nic_of(address: IpAddr) -> Result<Nic, AddAddressError> {
 }
 
 /// The length of the prefix that is a single address.
-fn whole(address: IpAddr) -> u8 {
+pub(super) fn whole(address: IpAddr) -> u8 {
     if address.is_ipv4() { 32 } else { 128 }
 }
 
-async fn put(handle: &Handle, address: IpAddr, nic: Nic) -> Result<(), AddAddressError> {
-    let request = handle.address().add(nic.index, address, whole(address));
+/// Adds or renews an address on the interface with this index.
+pub(super) async fn put(
+    handle: &Handle,
+    address: IpAddr,
+    index: u32,
+) -> Result<(), AddAddressError> {
+    let request = handle.address().add(index, address, whole(address));
     let mut request = request.replace();
     let mut lifetime = CacheInfo::default();
     lifetime.ifa_preferred = LIFETIME_S;
@@ -556,14 +561,14 @@ async fn put(handle: &Handle, address: IpAddr, nic: Nic) -> Result<(), AddAddres
     put.map_err(|error| AddAddressError::of_netlink("adding an address to an interface", &error))
 }
 
-async fn find(
+pub(super) async fn find(
     handle: &Handle,
     address: IpAddr,
-    nic: Nic,
+    index: u32,
 ) -> Result<Option<AddressMessage>, rtnetlink::Error> {
     let request = handle.address().get();
     request
-        .set_link_index_filter(nic.index)
+        .set_link_index_filter(index)
         .set_address_filter(address)
         .set_prefix_length_filter(whole(address))
         .execute()

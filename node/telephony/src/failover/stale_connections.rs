@@ -33,6 +33,8 @@ const SENT_AFTER: [Duration; 3] = [
     Duration::from_secs(1),
     Duration::from_secs(3),
 ];
+/// One more time for a routed address: the first reply may arrive before the routers have converged.
+const CONVERGED_AFTER: Duration = Duration::from_millis(250);
 /// Segments between two pauses: 2,000 a second, so that not all phones of a large site register at once.
 const BURST: usize = 20;
 /// The pause between two bursts.
@@ -51,7 +53,15 @@ type Ends = (SocketAddr, SocketAddr);
 /// Tells the phones that were connected to this address, which has just been announced here.
 pub async fn reset_connections(shared: Arc<Shared>, address: IpAddr) {
     let began = Instant::now();
-    for after in SENT_AFTER {
+    let mut schedule = BTreeSet::from(SENT_AFTER);
+    let is_routed = shared
+        .state
+        .read()
+        .addresses
+        .get(&address)
+        .is_some_and(|row| row.routed);
+    schedule.extend(is_routed.then_some(CONVERGED_AFTER));
+    for after in schedule {
         tokio::time::sleep_until(began + after).await;
         let Some(endpoint) = shared.endpoint() else {
             return;

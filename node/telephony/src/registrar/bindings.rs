@@ -331,6 +331,8 @@ mod tests {
             address: [192, 0, 2, 10].into(),
             holder: Some(NodeId(2)),
             epoch: 2,
+            serial: 0,
+            routed: false,
             lost_at: LOST_AT,
             place: 0,
             barred: BTreeMap::new(),

@@ -164,6 +164,8 @@ mod tests {
             address: [192, 0, 2, 1].into(),
             holder: Some(NodeId(1)),
             epoch: 1,
+            serial: 0,
+            routed: false,
             lost_at: TimeMs(0),
             place: 0,
             barred: BTreeMap::new(),

@@ -54,12 +54,20 @@ impl State {
     }
 
     pub(crate) fn move_address(&mut self, address: IpAddr, holder: NodeId) {
+        let now_s = self.has_level(3).then_some(self.meta.now.0 / 1_000);
         let Some(row) = self.addresses.get_mut(&address) else {
             return;
         };
         row.holder = Some(holder);
         row.trouble = None;
         row.epoch += 1;
+        if let Some(now_s) = now_s {
+            // A date beyond 2106 is a clock fault, and must not exhaust the range.
+            row.serial = row
+                .serial
+                .saturating_add(1)
+                .max(u32::try_from(now_s).unwrap_or(0));
+        }
         let epoch = u64::from(row.epoch);
         let fields = [("node", holder.to_string().into()), ("epoch", epoch.into())];
         self.event("address.moved", address, fields);

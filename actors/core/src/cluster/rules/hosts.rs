@@ -41,11 +41,7 @@ impl State {
         // If no other node can have the address, a node whose cable was pulled keeps it. Its calls
         // then miss some audio; without a holder they would be over.
         let is_last = || self.placement().next_holder(&row).is_none();
-        if held
-            && why == AddressBarReason::LinkDown
-            && is_last()
-            && !self.has_group_standby(&row, id)
-        {
+        if held && why.is_outage() && is_last() && !self.has_group_standby(&row, id) {
             if row.trouble.is_none()
                 && let Some(row) = self.addresses.get_mut(&address)
             {
@@ -151,7 +147,25 @@ impl State {
     /// Why a site may not name one of its service addresses, in words.
     pub fn site_address_error(&self, site: &Site) -> Option<String> {
         let mut named = site.service_addresses.iter();
-        named.find_map(|address| self.service_address_error(*address, site.takeover))
+        named.find_map(|address| self.address_error_in(site, *address))
+    }
+
+    /// Why this site may not name this service address, routed or not.
+    pub fn address_error_in(&self, site: &Site, address: IpAddr) -> Option<String> {
+        if !site.is_routed(address) {
+            return self.service_address_error(address, site.takeover);
+        }
+        self.nodes.values().find_map(|node| {
+            if node.address == address {
+                return Some(format!("{address} is routed, but is {}'s own address", node.id));
+            }
+            let subnet = node.host.networks.iter().find(|network| network.contains(&address))?;
+            Some(format!(
+                "{address} is routed, but is in the subnet {} of {}, whose hosts would bypass the router",
+                subnet.trunc(),
+                node.id
+            ))
+        })
     }
 
     /// Why a site may not name this service address, in words.

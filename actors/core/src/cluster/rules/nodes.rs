@@ -481,6 +481,8 @@ impl State {
                 address: *address,
                 holder: None,
                 epoch: 0,
+                serial: 0,
+                routed: false,
                 lost_at: TimeMs::default(),
                 place,
                 barred: BTreeMap::new(),
@@ -490,6 +492,7 @@ impl State {
             };
             let row = self.addresses.get_or_insert_with(address, new);
             row.place = place;
+            row.routed = site.is_routed(*address);
             if site.takeover == FailoverMode::Address {
                 // Such addresses follow their holder, whichever machine had them before.
                 row.barred

@@ -55,14 +55,23 @@ pub(crate) async fn check_service_addresses(
     let new: Vec<IpAddr> = {
         let state = context.state.read();
         for address in &site.service_addresses {
-            if let Some(why) = state.service_address_error(*address, site.takeover) {
+            if let Some(why) = state.address_error_in(site, *address) {
                 let mut fault = refused(*address, strowger_api::reword(&why));
-                if state
+                let all_routed = Site {
+                    routed_networks: vec![(*address).into()],
+                    ..Site::default()
+                };
+                if site.is_routed(*address) {
+                    fault.next += ", or take the address out of routed_networks";
+                } else if state
                     .service_address_error(*address, strowger_core::site::FailoverMode::Reinvite)
                     .is_none()
                 {
                     fault.next +=
                         ", or set takeover = \"reinvite\" there to use the nodes' own addresses";
+                } else if state.address_error_in(&all_routed, *address).is_none() {
+                    fault.next +=
+                        ", or add its network to routed_networks to move it by BGP or a hook";
                 }
                 return Err(fault);
             }

@@ -66,7 +66,7 @@ pub(crate) fn findings(state: &State) -> Vec<Finding> {
 fn only_holder(state: &State, address: IpAddr) -> Option<NodeId> {
     let row = state.addresses.get(&address)?;
     let holder = row.holder?;
-    let up = state.nodes.values().filter(|node| node.up);
+    let up = state.nodes.values().filter(|node| node.is_serving());
     let mut others = up.filter(|node| node.id != holder);
     let none = others.all(|node| row.barred.contains_key(&node.id));
     none.then_some(holder)

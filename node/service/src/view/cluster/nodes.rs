@@ -256,6 +256,7 @@ fn service_addresses(state: &State, reach: &NodeReachability<'_>) -> Vec<api::Se
             .get(&state.primary_address(row.address));
         api::ServiceAddress {
             address: row.address.to_string(),
+            routed: row.routed,
             node: holder,
             epoch: row.epoch,
             calls: count(calls.count()),
@@ -300,6 +301,8 @@ mod tests {
                 address: [192, 0, 2, last].into(),
                 holder: Some(NodeId(holder)),
                 epoch: 1,
+                serial: 0,
+                routed: false,
                 lost_at: strowger_core::time::TimeMs(0),
                 place: 0,
                 barred: BTreeMap::new(),

@@ -1,0 +1,351 @@
+//! The address hook: the operator's program that moves a service address in the network, such as a hoster's floating IP.
+//!
+//! Each address has its own task, so its runs are ordered and delay nothing else. Every started `acquire` is followed
+//! by a `release` or a newer `acquire`; a marker file carries that obligation across a crash.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+use parking_lot::Mutex;
+use strowger_core::ids::NodeId;
+use strowger_platform::alarms::{NodeAlarms, Severity};
+use strowger_platform::config::routing::HookConfig;
+use strowger_platform::fault::{code, printable};
+use tokio::io::AsyncReadExt;
+use tokio::process::{Child, Command};
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout};
+use tracing::{info, warn};
+
+/// Consecutive failures of `acquire` after which the address is handed over.
+const ATTEMPTS: u32 = 3;
+/// The first delay between two attempts.
+const RETRY: Duration = Duration::from_millis(500);
+/// How long a node first declines an address after a handover. Only moving it back can test the hook.
+const HOLD_DOWN: Duration = Duration::from_secs(30);
+/// How often either delay doubles.
+const DOUBLINGS: u32 = 6;
+const LEASE_POLL: Duration = Duration::from_millis(20);
+/// With the daemon's own shutdown, this stays below the unit's `TimeoutStopSec`.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
+/// How much of the end of standard error is kept for the alarm.
+const STDERR_BYTES: usize = 160;
+
+/// The node for which the hook runs.
+pub(crate) trait HookOwner: Clone + Send + Sync + 'static {
+    /// True with a lease and this epoch. Otherwise `acquire` could take the address from its successor.
+    fn holds(&self, address: IpAddr, epoch: u32) -> bool;
+    fn on_acquired(&self, address: IpAddr);
+}
+
+/// One period of holding an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Tenure {
+    pub epoch: u32,
+    pub med: u32,
+}
+
+/// Runs the hook, if the node file has one.
+pub struct AddressHook {
+    config: Option<HookConfig>,
+    node: NodeId,
+    markers: PathBuf,
+    alarms: NodeAlarms,
+    workers: Mutex<Workers>,
+    /// Until when each address is declined.
+    hold_downs: Mutex<BTreeMap<IpAddr, Instant>>,
+}
+
+#[derive(Default)]
+struct Workers {
+    desired: BTreeMap<IpAddr, watch::Sender<Option<Tenure>>>,
+    tasks: Vec<JoinHandle<()>>,
+    /// What a previous process did not release.
+    unreleased: BTreeMap<IpAddr, Tenure>,
+    is_stopped: bool,
+}
+
+impl AddressHook {
+    pub(crate) fn new(
+        config: Option<HookConfig>,
+        node: NodeId,
+        data: &Path,
+        alarms: NodeAlarms,
+    ) -> Self {
+        let markers = data.join("address-hook");
+        let files = std::fs::read_dir(&markers).into_iter().flatten().flatten();
+        let workers = Mutex::new(Workers {
+            unreleased: files.filter_map(|file| read_marker(&file.path())).collect(),
+            ..Workers::default()
+        });
+        Self {
+            config,
+            node,
+            markers,
+            alarms,
+            workers,
+            hold_downs: Mutex::default(),
+        }
+    }
+
+    /// Acquires these addresses and releases all others, in the background.
+    pub(crate) fn reconcile(
+        self: &Arc<Self>,
+        held: &BTreeMap<IpAddr, Tenure>,
+        owner: &impl HookOwner,
+    ) {
+        let mut workers = self.workers.lock();
+        let Some(config) = self.config.as_ref().filter(|_| !workers.is_stopped) else {
+            return;
+        };
+        let unreleased = std::mem::take(&mut workers.unreleased);
+        for &address in held.keys().chain(unreleased.keys()) {
+            if workers.desired.contains_key(&address) {
+                continue;
+            }
+            let (sender, desired) = watch::channel(held.get(&address).copied());
+            let worker = Worker {
+                hook: Arc::clone(self),
+                config: config.clone(),
+                address,
+                unreleased: unreleased.get(&address).copied(),
+                handovers: 0,
+            };
+            workers.desired.insert(address, sender);
+            workers
+                .tasks
+                .push(tokio::spawn(worker.run(desired, owner.clone())));
+        }
+        for (address, sender) in &workers.desired {
+            let tenure = held.get(address).copied();
+            if sender.send_if_modified(|old| std::mem::replace(old, tenure) != tenure)
+                && tenure.is_some()
+            {
+                self.hold_downs.lock().remove(address);
+            }
+        }
+    }
+
+    /// True while `acquire` keeps failing, and during the hold-down that follows.
+    pub(crate) fn has_failed(&self, address: IpAddr) -> bool {
+        let workers = self.workers.lock();
+        let is_held = workers
+            .desired
+            .get(&address)
+            .is_some_and(|desired| desired.borrow().is_some());
+        let until = self.hold_downs.lock().get(&address).copied();
+        until.is_some_and(|until| is_held || Instant::now() < until)
+    }
+
+    /// Starts releasing every address, with one attempt each.
+    pub(crate) fn stop(&self) {
+        let mut workers = self.workers.lock();
+        workers.is_stopped = true;
+        workers.desired.clear();
+    }
+
+    /// Releases every address, and waits for the hooks. An unfinished release is repeated at the next start.
+    pub async fn shutdown(&self) {
+        self.stop();
+        let mut tasks = std::mem::take(&mut self.workers.lock().tasks);
+        if timeout(SHUTDOWN_TIMEOUT, join_all(&mut tasks))
+            .await
+            .is_err()
+        {
+            warn!(
+                code = code::ADDRESS_HOOK,
+                "the address hook did not finish before shutdown"
+            );
+            for task in tasks.into_iter().filter(|task| !task.is_finished()) {
+                task.abort();
+                let _ = task.await;
+            }
+        }
+    }
+}
+
+fn read_marker(path: &Path) -> Option<(IpAddr, Tenure)> {
+    let text = std::fs::read_to_string(path).ok()?;
+    let (epoch, med) = text.split_once(' ')?;
+    let (epoch, med) = (epoch.parse().ok()?, med.parse().ok()?);
+    Some((
+        path.file_name()?.to_str()?.parse().ok()?,
+        Tenure { epoch, med },
+    ))
+}
+
+fn backoff(first: Duration, repeats: u32) -> Duration {
+    first * 2u32.pow(repeats.min(DOUBLINGS))
+}
+
+struct Worker {
+    hook: Arc<AddressHook>,
+    config: HookConfig,
+    address: IpAddr,
+    unreleased: Option<Tenure>,
+    /// Handovers since the last successful `acquire`.
+    handovers: u32,
+}
+
+impl Worker {
+    async fn run(mut self, mut desired: watch::Receiver<Option<Tenure>>, owner: impl HookOwner) {
+        let mut failures = 0u32;
+        while desired.has_changed().is_ok() {
+            let tenure = *desired.borrow_and_update();
+            if let Some(tenure) = tenure {
+                failures = 0;
+                // A change kills a running `acquire`, which would take the address from its next holder.
+                tokio::select! {
+                    biased;
+                    _ = desired.changed() => continue,
+                    () = self.acquire(tenure, &owner) => {}
+                }
+            } else if !self.release().await {
+                let _ = timeout(backoff(RETRY, failures), desired.changed()).await;
+                failures = failures.saturating_add(1);
+                continue;
+            }
+            let _ = desired.changed().await;
+        }
+        self.release().await;
+    }
+
+    async fn acquire(&mut self, tenure: Tenure, owner: &impl HookOwner) {
+        self.unreleased = Some(tenure);
+        let _ = tokio::fs::create_dir_all(&self.hook.markers).await;
+        let text = format!("{} {}", tenure.epoch, tenure.med);
+        if let Err(error) = tokio::fs::write(self.marker(), text).await {
+            warn!(address = %self.address, %error, "cannot record the address for release after a crash");
+        }
+        for attempt in 1..u32::MAX {
+            while !owner.holds(self.address, tenure.epoch) {
+                sleep(LEASE_POLL).await;
+            }
+            if self.attempt("acquire", tenure, Severity::Critical).await {
+                break;
+            }
+            if attempt == ATTEMPTS {
+                self.handovers += 1;
+            }
+            if attempt >= ATTEMPTS {
+                let until = Instant::now() + backoff(HOLD_DOWN, self.handovers - 1);
+                self.hook.hold_downs.lock().insert(self.address, until);
+            }
+            sleep(backoff(RETRY, attempt - 1)).await;
+        }
+        self.handovers = 0;
+        self.hook.hold_downs.lock().remove(&self.address);
+        owner.on_acquired(self.address);
+    }
+
+    /// True if nothing is left to release.
+    async fn release(&mut self) -> bool {
+        if let Some(tenure) = self.unreleased
+            && self.attempt("release", tenure, Severity::Warning).await
+        {
+            self.unreleased = None;
+            // A leftover only repeats the release.
+            let _ = tokio::fs::remove_file(self.marker()).await;
+        }
+        self.unreleased.is_none()
+    }
+
+    fn marker(&self) -> PathBuf {
+        self.hook.markers.join(self.address.to_string())
+    }
+
+    /// Runs the hook once, and raises or clears its alarm. True on success.
+    async fn attempt(&self, action: &str, tenure: Tenure, severity: Severity) -> bool {
+        let (address, alarms) = (self.address.to_string(), &self.hook.alarms);
+        let mut command = Command::new(&self.config.command);
+        command
+            .arg(action)
+            .arg(&address)
+            .arg(tenure.epoch.to_string())
+            .env("STROWGER_HOOK_NODE", self.hook.node.to_string())
+            .env("STROWGER_HOOK_MED", tenure.med.to_string())
+            .env_remove("NOTIFY_SOCKET");
+        let Err(why) = execute(command, self.config.timeout).await else {
+            info!(
+                address,
+                action,
+                epoch = tenure.epoch,
+                "address hook succeeded"
+            );
+            alarms.clear(code::ADDRESS_HOOK, &address);
+            return true;
+        };
+        warn!(
+            code = code::ADDRESS_HOOK,
+            address, action, why, "address hook failed"
+        );
+        let what = format!("the address hook failed to {action} {address}: {why}");
+        let next = format!("check {}; the node retries", self.config.command.display());
+        alarms.raise(code::ADDRESS_HOOK, address, severity, what, next);
+        false
+    }
+}
+
+/// Kills the child's process group when dropped, unless the child has exited.
+struct ProcessGroup(Child);
+
+impl Drop for ProcessGroup {
+    fn drop(&mut self) {
+        if let Some(id) = self.0.id().and_then(|id| i32::try_from(id).ok()) {
+            let _ = killpg(Pid::from_raw(id), Signal::SIGKILL);
+        }
+    }
+}
+
+async fn execute(mut command: Command, limit: Duration) -> Result<(), String> {
+    command
+        .process_group(0)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped());
+    let child = command
+        .spawn()
+        .map_err(|error| format!("cannot run it: {error}"))?;
+    let mut group = ProcessGroup(child);
+    let (mut stderr, mut tail) = (group.0.stderr.take(), Vec::new());
+    // A background process may keep the pipe open, so only the hook's exit ends the run.
+    let drain = async {
+        let mut chunk = [0u8; 4_096];
+        while let Some(pipe) = &mut stderr
+            && let Ok(length @ 1..) = pipe.read(&mut chunk).await
+        {
+            tail.extend_from_slice(&chunk[..length]);
+            tail.drain(..tail.len().saturating_sub(STDERR_BYTES));
+        }
+        std::future::pending().await
+    };
+    let exit = async {
+        tokio::select! {
+            biased;
+            never = drain => never,
+            status = group.0.wait() => status,
+        }
+    };
+    let why = match timeout(limit, exit).await {
+        Ok(Ok(status)) if status.success() => return Ok(()),
+        Ok(Ok(status)) => status.to_string(),
+        Ok(Err(error)) => error.to_string(),
+        Err(_) => format!("timed out after {} s", limit.as_secs()),
+    };
+    let text = String::from_utf8_lossy(&tail);
+    Err(match text.trim().lines().next_back() {
+        Some(line) => format!("{why} ({})", printable(line)),
+        None => why,
+    })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,260 @@
+//! Routed service addresses in the kernel: the address on `lo`, and a host route that the routing daemon announces.
+//!
+//! The route's metric falls with every move of the address, and `packaging/bird/strowger.conf` sends it as the MED.
+//! Its preferred source is the address itself, which ties the announcement to the address's lifetime.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use futures_util::TryStreamExt;
+use rtnetlink::Handle;
+use rtnetlink::packet_route::AddressFamily;
+use rtnetlink::packet_route::route::{RouteAttribute, RouteMessage, RouteType};
+use rtnetlink::packet_route::rule::{RuleAction, RuleAttribute, RuleMessage};
+use strowger_platform::fault::code;
+use tokio::sync::{Mutex, OnceCell};
+use tracing::{debug, warn};
+
+use super::interface::{AddAddressError, find, put, whole};
+
+/// The index of `lo` in every network namespace.
+const LOOPBACK: u32 = 1;
+/// Marks our routes; unassigned in `rt_protos`.
+const PROTOCOL: u8 = 74;
+/// The main table: the only one from which Linux deletes an IPv4 route together with its source address.
+const TABLE_IPV4: u32 = 254;
+/// An IPv6 route only loses its source, so it goes into a table where a leftover forwards nothing.
+const TABLE_IPV6: u32 = 7_401;
+/// Where the routing daemon puts the routes of other holders.
+const TABLE_LEARNED: u32 = 7_400;
+
+/// The routed addresses that this process holds.
+#[derive(Default)]
+pub(crate) struct HostRoutes {
+    netlink: OnceCell<Handle>,
+    /// Locked across kernel requests, so that a renewal cannot undo a removal.
+    held: Mutex<BTreeMap<IpAddr, Held>>,
+}
+
+#[derive(Default)]
+struct Held {
+    /// `None` until the address is announced.
+    metric: Option<u32>,
+    /// Removed from the kernel, because the routers prefer another holder.
+    is_yielded: bool,
+}
+
+/// The route metric and MED for an address's serial. Some routers read 0 and `u32::MAX` as a missing MED.
+pub(super) fn metric(serial: u32) -> u32 {
+    (u32::MAX - serial).clamp(1, u32::MAX - 1)
+}
+
+impl HostRoutes {
+    /// Makes an address local, without announcing it yet.
+    pub async fn add(&self, address: IpAddr) -> Result<(), AddAddressError> {
+        let (netlink, mut held) = (self.netlink().await?, self.held.lock().await);
+        put(netlink, address, LOOPBACK).await?;
+        unblock_source(netlink, address).await;
+        held.entry(address).or_default();
+        Ok(())
+    }
+
+    /// Announces an added address. The next renewal retries a failure.
+    pub async fn announce(&self, address: IpAddr, serial: u32) {
+        let mut held = self.held.lock().await;
+        if let (Some(netlink), Some(entry)) = (self.netlink.get(), held.get_mut(&address)) {
+            entry.metric = Some(metric(serial).min(entry.metric.unwrap_or(u32::MAX)));
+            install(netlink, address, entry).await;
+        }
+    }
+
+    pub async fn addresses(&self) -> Vec<IpAddr> {
+        self.held.lock().await.keys().copied().collect()
+    }
+
+    /// Renews the lifetimes. An expired or yielded address is restored only with a lease.
+    pub async fn renew(&self, has_lease: bool) {
+        let Some(netlink) = self.netlink.get() else {
+            return;
+        };
+        for (address, entry) in self.held.lock().await.iter_mut() {
+            if has_lease || matches!(find(netlink, *address, LOOPBACK).await, Ok(Some(_))) {
+                install(netlink, *address, entry).await;
+            }
+        }
+    }
+
+    /// Stops using the addresses for which a router reports a newer holder.
+    pub async fn yield_superseded(&self) {
+        let Some(netlink) = self.netlink.get() else {
+            return;
+        };
+        if self
+            .held
+            .lock()
+            .await
+            .values()
+            .all(|entry| entry.is_yielded)
+        {
+            return;
+        }
+        // Without the lock, for which a failover may be waiting.
+        let routes = learned_routes(netlink).await;
+        for (address, entry) in self.held.lock().await.iter_mut() {
+            let own = entry.metric.unwrap_or(0);
+            if !entry.is_yielded && routes.iter().any(|route| supersedes(route, *address, own)) {
+                warn!(%address, "the routers prefer a newer holder of this service address; releasing it");
+                entry.is_yielded = true;
+                block_source(netlink, *address).await;
+                withdraw(netlink, *address).await;
+            }
+        }
+    }
+
+    /// Removes the rule that a crashed process may have left while the address was still routed.
+    pub async fn unblock(&self, address: IpAddr) {
+        if address.is_ipv6()
+            && let Ok(netlink) = self.netlink().await
+        {
+            unblock_source(netlink, address).await;
+        }
+    }
+
+    /// Withdraws and removes an address, including one that a previous process left.
+    pub async fn remove(&self, address: IpAddr) {
+        let mut held = self.held.lock().await;
+        held.remove(&address);
+        if let Ok(netlink) = self.netlink().await {
+            withdraw(netlink, address).await;
+            unblock_source(netlink, address).await;
+        }
+    }
+
+    pub async fn remove_all(&self) {
+        for address in self.addresses().await {
+            self.remove(address).await;
+        }
+    }
+
+    async fn netlink(&self) -> Result<&Handle, AddAddressError> {
+        let open = || async {
+            let (connection, handle, _) = rtnetlink::new_connection()?;
+            tokio::spawn(connection);
+            Ok::<_, std::io::Error>(handle)
+        };
+        let opened = self.netlink.get_or_try_init(open).await;
+        opened.map_err(|error| AddAddressError::of("netlink", &error))
+    }
+}
+
+async fn install(netlink: &Handle, address: IpAddr, entry: &mut Held) {
+    if std::mem::take(&mut entry.is_yielded) {
+        unblock_source(netlink, address).await;
+    }
+    if let Err(why) = put(netlink, address, LOOPBACK).await {
+        warn!(code = code::BIND, %address, %why, "cannot renew service address");
+    } else if let Some(metric) = entry.metric {
+        let mut route = host_route(address);
+        route.attributes.extend([
+            RouteAttribute::PrefSource(address.into()),
+            RouteAttribute::Priority(metric),
+        ]);
+        if let Err(why) = netlink.route().add(route).replace().execute().await {
+            warn!(code = code::BIND, %address, %why, "cannot add the service address's host route");
+        }
+    }
+}
+
+async fn withdraw(netlink: &Handle, address: IpAddr) {
+    // Routes first: the kernel sends no event for those that go with the address. Each epoch may have left one.
+    loop {
+        let request = netlink.route().del(host_route(address));
+        if request.execute().await.is_err() {
+            break;
+        }
+    }
+    if let Ok(Some(message)) = find(netlink, address, LOOPBACK).await
+        && let Err(error) = netlink.address().del(message).execute().await
+    {
+        debug!(%address, %error, "cannot remove service address; it expires shortly");
+    }
+}
+
+fn family(address: IpAddr) -> AddressFamily {
+    match address {
+        IpAddr::V4(_) => AddressFamily::Inet,
+        IpAddr::V6(_) => AddressFamily::Inet6,
+    }
+}
+
+fn host_route(address: IpAddr) -> RouteMessage {
+    let mut route = RouteMessage::default();
+    route.header.address_family = family(address);
+    route.header.destination_prefix_length = whole(address);
+    route.header.protocol = PROTOCOL.into();
+    route.header.kind = RouteType::Unicast;
+    route.attributes = vec![
+        RouteAttribute::Table(if address.is_ipv4() {
+            TABLE_IPV4
+        } else {
+            TABLE_IPV6
+        }),
+        RouteAttribute::Destination(address.into()),
+        RouteAttribute::Oif(LOOPBACK),
+    ];
+    route
+}
+
+async fn learned_routes(netlink: &Handle) -> Vec<RouteMessage> {
+    let mut learned = Vec::new();
+    for family in [AddressFamily::Inet, AddressFamily::Inet6] {
+        let mut query = RouteMessage::default();
+        query.header.address_family = family;
+        let mut routes = netlink.route().get(query).execute();
+        while let Ok(Some(route)) = routes.try_next().await {
+            if route
+                .attributes
+                .contains(&RouteAttribute::Table(TABLE_LEARNED))
+            {
+                learned.push(route);
+            }
+        }
+    }
+    learned
+}
+
+fn supersedes(route: &RouteMessage, address: IpAddr, own: u32) -> bool {
+    let is_lower =
+        |one: &RouteAttribute| matches!(one, RouteAttribute::Priority(metric) if *metric < own);
+    route
+        .attributes
+        .contains(&RouteAttribute::Destination(address.into()))
+        && route.attributes.iter().any(is_lower)
+}
+
+/// An IPv6 socket keeps sending from a removed address, so a policy rule has to drop its packets.
+fn source_rule(address: IpAddr) -> Option<RuleMessage> {
+    let mut rule = RuleMessage::default();
+    rule.header.family = AddressFamily::Inet6;
+    rule.header.src_len = whole(address);
+    rule.header.action = RuleAction::Blackhole;
+    rule.attributes = vec![RuleAttribute::Source(address)];
+    address.is_ipv6().then_some(rule)
+}
+
+async fn block_source(netlink: &Handle, address: IpAddr) {
+    if let Some(rule) = source_rule(address) {
+        let mut request = netlink.rule().add();
+        *request.message_mut() = rule;
+        if let Err(error) = request.execute().await {
+            warn!(%address, %error, "cannot block packets from the released address");
+        }
+    }
+}
+
+async fn unblock_source(netlink: &Handle, address: IpAddr) {
+    if let Some(rule) = source_rule(address) {
+        // Usually there is no such rule.
+        let _ = netlink.rule().del(rule).execute().await;
+    }
+}

@@ -1,0 +1,244 @@
+//! Keeps routed service addresses alive, and hands over those that the network does not deliver to this node: it has
+//! no BGP session, or its address hook fails.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use strowger_actors::wake::WakeHub;
+use strowger_cluster::beat;
+use strowger_core::cluster::address::AddressRow;
+use strowger_core::cluster::host::AddressBarReason;
+use strowger_platform::config::routing::RoutingConfig;
+use strowger_platform::fault::code;
+
+use super::address_hook::HookOwner;
+use super::bgp_sessions::{BGP_PORT, BgpSessions};
+use super::interface::RENEWAL;
+use super::{addresses, stale_connections};
+use crate::Shared;
+
+const POLL: Duration = Duration::from_millis(100);
+/// A holder reports later than the standby nodes, so that nothing moves when all of them lose the same router.
+const HOLDER_DELAY: Duration = Duration::from_millis(250);
+/// The interval between two reports of one fault.
+const REPORT_INTERVAL: Duration = Duration::from_secs(2);
+
+impl HookOwner for Weak<Shared> {
+    fn holds(&self, address: IpAddr, epoch: u32) -> bool {
+        self.upgrade().is_some_and(|shared| {
+            shared.cluster.can_act() && shared.held_epoch(address) == Some(epoch)
+        })
+    }
+
+    fn on_acquired(&self, address: IpAddr) {
+        // Only now do the phones' replies reach this machine.
+        if let Some(shared) = self.upgrade() {
+            tokio::spawn(stale_connections::reset_connections(shared, address));
+        }
+    }
+}
+
+/// Renews the addresses, and yields them to a successor while there is no lease. Never waits for a commit.
+pub(crate) async fn maintain(shared: Arc<Shared>) {
+    let mut renewed = Instant::now();
+    loop {
+        let has_lease = shared.cluster.can_act();
+        if !has_lease {
+            shared.host_routes.yield_superseded().await;
+        }
+        if renewed.elapsed() >= RENEWAL {
+            renewed = Instant::now();
+            shared.host_routes.renew(has_lease).await;
+        }
+        let is_idle = shared.host_routes.addresses().await.is_empty();
+        tokio::time::sleep_until(beat::aligned_deadline(if is_idle { RENEWAL } else { POLL }))
+            .await;
+    }
+}
+
+/// Raises the BGP alarms, and reports which addresses this node cannot attract.
+pub(crate) async fn monitor(shared: Arc<Shared>, wakes: WakeHub) {
+    let (mut site, mut cluster) = (wakes.site(), wakes.cluster());
+    let mut sessions = BgpSessions::new(BGP_PORT);
+    let mut report_at: BTreeMap<IpAddr, Instant> = BTreeMap::new();
+    loop {
+        let rows = monitored(&shared);
+        let unannounced = check_sessions(&shared, &mut sessions, &rows);
+        let (now, mut reports) = (Instant::now(), Vec::new());
+        let previous = std::mem::take(&mut report_at);
+        for row in &rows {
+            let fault = if unannounced.contains(&row.address) {
+                Some(AddressBarReason::NoBgpSession)
+            } else {
+                // An address without a holder has nothing to lose by another attempt.
+                let has_failed =
+                    row.holder.is_some() && shared.address_hook.has_failed(row.address);
+                has_failed.then_some(AddressBarReason::HookFailed)
+            };
+            if !needs_report(&shared, row, fault.is_some()) {
+                continue;
+            }
+            let is_handover = fault.is_some() && row.holder == Some(shared.node);
+            let first = if is_handover { now + HOLDER_DELAY } else { now };
+            let mut due = previous.get(&row.address).copied().unwrap_or(first);
+            if due <= now && shared.cluster.can_act() {
+                due = now + REPORT_INTERVAL;
+                reports.push(report(&shared, row.address, fault));
+            }
+            report_at.insert(row.address, due);
+        }
+        join_all(reports).await;
+        if rows.is_empty() {
+            tokio::select! {
+                _ = site.changed() => {}
+                _ = cluster.changed() => {}
+            }
+            sessions = BgpSessions::new(BGP_PORT);
+        }
+        tokio::time::sleep_until(beat::aligned_deadline(POLL)).await;
+    }
+}
+
+fn monitored(shared: &Shared) -> Vec<AddressRow> {
+    let state = shared.state.read();
+    let is_active = state.has_level(3)
+        && !shared.stopped.load(Ordering::SeqCst)
+        && state
+            .nodes
+            .get(&shared.node)
+            .is_some_and(|own| own.is_serving());
+    let rows = state.addresses.values().filter(|row| {
+        is_active && (row.routed || shared.routing.hook.is_some() || is_reported(shared, row))
+    });
+    rows.cloned().collect()
+}
+
+/// True if the row says that this node lacks a BGP session or a working hook.
+fn is_reported(shared: &Shared, row: &AddressRow) -> bool {
+    let kept = row
+        .trouble
+        .as_ref()
+        .filter(|_| row.holder == Some(shared.node));
+    matches!(
+        kept.or(row.barred.get(&shared.node)),
+        Some(AddressBarReason::NoBgpSession | AddressBarReason::HookFailed)
+    )
+}
+
+fn needs_report(shared: &Shared, row: &AddressRow, has_fault: bool) -> bool {
+    if !has_fault {
+        is_reported(shared, row)
+    } else if row.holder == Some(shared.node) {
+        !addresses::is_last_resort(shared, row)
+    } else {
+        !row.barred.contains_key(&shared.node)
+    }
+}
+
+async fn report(shared: &Shared, address: IpAddr, fault: Option<AddressBarReason>) {
+    match fault {
+        Some(why) => addresses::give_up(shared, address, why).await,
+        None => addresses::say_free(shared, address).await,
+    }
+}
+
+/// The routed addresses that no session announces. Raises and clears their alarm.
+fn check_sessions(shared: &Shared, sessions: &mut BgpSessions, rows: &[AddressRow]) -> Vec<IpAddr> {
+    let (alarms, config) = (&shared.conditions, &shared.routing);
+    let routed = rows.iter().filter(|row| row.routed).map(|row| row.address);
+    let mut missing: Vec<IpAddr> = routed
+        .filter(|address| lacks_session(config, *address, &[]))
+        .collect();
+    warn_unassigned(shared, &missing);
+    let peers = if missing.is_empty() {
+        Ok(Vec::new())
+    } else {
+        sessions.peers(Instant::now())
+    };
+    match peers {
+        Ok(peers) => {
+            alarms.clear(code::BGP_UNKNOWN, "BGP");
+            missing.retain(|address| lacks_session(config, *address, &peers));
+        }
+        Err(error) => {
+            let what = format!("cannot check the BGP sessions: {error}");
+            alarms.warning(
+                code::BGP_UNKNOWN,
+                "BGP",
+                what,
+                "load the kernel module tcp_diag",
+            );
+            missing.clear();
+        }
+    }
+    if missing.is_empty() {
+        alarms.clear(code::BGP_DOWN, "BGP");
+    } else {
+        let list = Vec::from_iter(missing.iter().map(IpAddr::to_string)).join(", ");
+        let what = format!("no BGP session to announce {list}");
+        alarms.warning(
+            code::BGP_DOWN,
+            "BGP",
+            what,
+            AddressBarReason::NoBgpSession.remedy(),
+        );
+    }
+    missing
+}
+
+/// With several networks, one router's session would hide the loss of another's.
+fn warn_unassigned(shared: &Shared, announced: &[IpAddr]) {
+    let peers = &shared.routing.bgp_peers;
+    let unassigned = announced
+        .iter()
+        .find(|address| !peers.iter().any(|(network, _)| network.contains(*address)));
+    match unassigned.filter(|_| shared.state.read().has_several_networks()) {
+        Some(address) => {
+            let what = format!("cannot tell which BGP session announces {address}");
+            let next = "name each network's router in bgp_peers in the node file";
+            shared
+                .conditions
+                .warning(code::BGP_UNKNOWN, "bgp_peers", what, next);
+        }
+        None => shared.conditions.clear(code::BGP_UNKNOWN, "bgp_peers"),
+    }
+}
+
+/// An address needs a session with one of its `bgp_peers`. If it has none, any session or a hook will do.
+fn lacks_session(config: &RoutingConfig, address: IpAddr, peers: &[IpAddr]) -> bool {
+    let mut required = config
+        .bgp_peers
+        .iter()
+        .filter(|(network, _)| network.contains(&address))
+        .peekable();
+    if required.peek().is_none() {
+        return config.hook.is_none() && peers.is_empty();
+    }
+    !required.any(|(_, peer)| peers.contains(peer))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn address_needs_a_session_with_its_own_router() {
+        let [office, carrier] = [1, 9].map(|n| IpAddr::from([10, n, 0, 1]));
+        let config = RoutingConfig {
+            bgp_peers: vec![("203.0.113.0/24".parse().expect("a network"), carrier)],
+            hook: None,
+        };
+        let (listed, other) = (
+            IpAddr::from([203, 0, 113, 1]),
+            IpAddr::from([198, 51, 100, 1]),
+        );
+        assert!(lacks_session(&config, listed, &[office]));
+        assert!(!lacks_session(&config, listed, &[office, carrier]));
+        assert!(!lacks_session(&config, other, &[office]));
+        assert!(lacks_session(&config, other, &[]));
+    }
+}
