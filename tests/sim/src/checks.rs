@@ -142,6 +142,7 @@ impl World {
 
     /// Checks the rows after an entry.
     pub fn check_state(&mut self, index: u64, state: &State) {
+        self.check_networks(state);
         if let Some(why) = state.check_invariants().into_iter().next() {
             self.broken("rows", format!("entry {index}: {why}"));
         }

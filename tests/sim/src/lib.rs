@@ -67,6 +67,7 @@ mod faults;
 mod follow_me;
 mod jobs;
 mod liveness;
+mod networks;
 mod node;
 mod operators;
 mod phones;

@@ -83,6 +83,7 @@ mod mixes;
 mod monitoring;
 mod moving;
 mod names;
+mod networks;
 mod node_kill;
 mod office;
 mod old_exchange;

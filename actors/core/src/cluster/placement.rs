@@ -47,6 +47,11 @@ impl<'a> Placement<'a> {
         }
         let may = |node: &&NodeRow| node.is_serving() && !row.barred.contains_key(&node.id);
         let mut eligible: Vec<&NodeRow> = self.nodes.values().filter(may).collect();
+        if row.membership.is_some() {
+            // A draining node that reaches every network beats one that does not.
+            let least = eligible.iter().map(|node| self.handicap(row, node)).min();
+            eligible.retain(|node| Some(self.handicap(row, node)) == least);
+        }
         // With every node draining, those that are up still serve.
         if eligible.iter().any(|node| !node.is_leaving()) {
             eligible.retain(|node| !node.is_leaving());
@@ -151,9 +156,13 @@ impl<'a> Placement<'a> {
             && holder.is_some_and(|holder| self.handicap(row, node) <= self.handicap(row, holder))
     }
 
-    /// Whether the node lacks the address's subnet, and how many followers it is barred from.
+    /// Whether the node lacks the address's subnet, and how many followers it cannot serve.
     fn handicap(self, row: &AddressRow, node: &NodeRow) -> (bool, usize) {
-        let is_barred = |one: &&AddressRow| self.weighs_groups && one.barred.contains_key(&node.id);
+        let is_barred = |one: &&AddressRow| {
+            self.weighs_groups
+                && (one.barred.contains_key(&node.id)
+                    || (one.membership.is_some() && self.is_off_link(one, node)))
+        };
         (
             self.is_off_link(row, node),
             self.followers(row.address).filter(is_barred).count(),
@@ -167,13 +176,15 @@ impl<'a> Placement<'a> {
             networks
                 .any(|net| net.prefix_len() < net.max_prefix_len() && net.contains(&row.address))
         };
-        node.zone().is_some() && !has_subnet(node) && self.nodes.values().any(has_subnet)
+        (node.zone().is_some() || row.membership.is_some())
+            && !has_subnet(node)
+            && self.nodes.values().any(has_subnet)
     }
 
     fn followers(self, primary: IpAddr) -> impl Iterator<Item = &'a AddressRow> {
         self.addresses
             .values()
-            .filter(move |row| row.follows == Some(primary))
+            .filter(move |row| row.address != primary && row.is_member_of(primary))
     }
 
     fn held(self, node: NodeId) -> impl Iterator<Item = &'a AddressRow> {

@@ -84,6 +84,7 @@ mod mailbox;
 mod menu;
 mod merge;
 mod moderator;
+mod networks;
 mod night_mode;
 mod outage;
 mod outcomes;

@@ -110,9 +110,12 @@ impl Topology<'_> {
         let is_suspect = !responds && candidates.iter().any(is_elsewhere);
         match candidates.iter().find(|one| egress.contains(*one)) {
             Some(facing) if self.plan.values().any(|member| member.network > 0) => self.incomplete_group(*facing),
-            Some(_) => is_suspect.then(|| {
+            Some(_) => (!responds && !candidates.iter().all(|one| egress.contains(one))).then(|| {
                 format!("calls to {peer} may use addresses outside {egress}; declare that subnet as a [[network]]")
             }),
+            None if !responds && declared.is_none() && !self.site.networks.is_empty() => Some(format!(
+                "{peer} is routed through {egress}, so it gets the default network; set the trunk's `network`"
+            )),
             None => is_suspect.then(|| {
                 format!("{peer} is routed through {egress}; add a service address there, or correct the route or the trunk's `network`")
             }),

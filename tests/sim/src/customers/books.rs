@@ -51,6 +51,8 @@ pub struct Books {
     pub cases: usize,
     /// The trunk over which they are dialled.
     pub carrier: Carrier,
+    /// Where their legs face it.
+    pub carrier_addresses: crate::networks::CarrierAddresses,
     /// Calls to the leads of lists.
     pub leads: leads::LeadCalls,
 }

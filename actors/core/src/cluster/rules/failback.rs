@@ -125,6 +125,6 @@ impl State {
 
     fn live_calls_at(&self, address: IpAddr) -> impl Iterator<Item = &CallRow> {
         let calls = self.calls.values();
-        calls.filter(move |call| call.uses_address(address) && !call.is_over())
+        calls.filter(move |call| self.moves_call(address, call) && !call.is_over())
     }
 }

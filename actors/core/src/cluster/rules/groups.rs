@@ -14,7 +14,7 @@ use crate::site::FailoverMode;
 use crate::state::{State, Wake};
 
 /// The address that each one moves with; itself for a lead.
-type Placement = BTreeMap<IpAddr, IpAddr>;
+type Leads = BTreeMap<IpAddr, IpAddr>;
 
 impl State {
     /// Updates the memberships from the site and the hosts' subnets.
@@ -101,10 +101,7 @@ impl State {
         row.membership.is_some()
             && !self.is_pinned(row.address)
             && self.nodes.values().any(|node| {
-                node.id != holder
-                    && node.is_serving()
-                    && !node.is_leaving()
-                    && self.can_hold_group(node.id, row.lead())
+                node.id != holder && node.is_serving() && self.can_hold_group(node.id, row.lead())
             })
     }
 
@@ -172,9 +169,9 @@ impl State {
         }
     }
 
-    fn next_placement(&self) -> Placement {
+    fn next_placement(&self) -> Leads {
         let planned = self.addresses.values().map(|row| (row.address, row.lead()));
-        let planned: Placement = planned.collect();
+        let planned: Leads = planned.collect();
         let merged = self.merge_with_current(planned.clone());
         let mut placement = if merged != planned && self.has_legs_of_earlier_plan() {
             merged
@@ -201,7 +198,7 @@ impl State {
     }
 
     /// Joins the planned groups that share a current one, so that no call is split between two nodes.
-    fn merge_with_current(&self, mut placement: Placement) -> Placement {
+    fn merge_with_current(&self, mut placement: Leads) -> Leads {
         for row in self.addresses.values().filter(|row| row.holder.is_some()) {
             let current = row.follows.and_then(|lead| placement.get(&lead).copied());
             let Some((one, other)) = current.zip(placement.get(&row.address).copied()) else {
@@ -223,7 +220,7 @@ impl State {
     }
 
     /// True if every call survives the moves that this placement needs.
-    fn is_lossless(&self, placement: &Placement) -> bool {
+    fn is_lossless(&self, placement: &Leads) -> bool {
         let moving = placement
             .iter()
             .filter(|(address, lead)| self.holder(**address) != self.holder(**lead));

@@ -278,7 +278,7 @@ impl State {
             let legs = legs.filter_map(|leg| leg.address);
             std::iter::once(call.address).chain(legs)
         });
-        let in_use: BTreeSet<IpAddr> = own.collect();
+        let in_use: BTreeSet<IpAddr> = own.map(|address| self.placement_lead(address)).collect();
         let idle = self
             .addresses
             .values()

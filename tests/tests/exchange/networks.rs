@@ -1,0 +1,328 @@
+//! Nodes with three NICs: cluster, carrier (10.1.1.0/24) and phones (10.1.2.0/24). The last two have no route to
+//! each other.
+
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
+use strowger_tests::apart::{Apart, phones, service};
+use strowger_tests::carrier::Carrier;
+use strowger_tests::cluster::node_number;
+use strowger_tests::name_server::NameServer;
+use strowger_tests::phone::{Call, Phone, Policy};
+use strowger_tests::poll::eventually;
+use strowger_tests::programs::ip;
+
+const SOON: Duration = Duration::from_secs(30);
+const CARRIER: u8 = 1;
+const PHONES: u8 = 2;
+/// Behind a gateway on the carrier network.
+const SBC: &str = "10.9.0.5";
+
+fn at(network: u8, host: u8) -> SocketAddr {
+    SocketAddr::from(([10, 1, network, host], 5_060))
+}
+
+fn run_ip(words: &str) {
+    ip(words).expect("the test's own namespace");
+}
+
+fn start() -> Option<Apart> {
+    let site = Site::new(Takeover::Reinvite, (1..=3).map(service));
+    let cluster = Apart::start(site.text(), &passwords())?;
+    for net in [CARRIER, PHONES] {
+        run_ip(&format!("link add net{net} up type bridge"));
+        run_ip(&format!("address add 10.1.{net}.100/24 dev net{net}"));
+        for node in cluster.numbers() {
+            let pid = cluster.process(node);
+            run_ip(&format!(
+                "link add net{net}n{node} type veth peer name net{net} netns {pid}"
+            ));
+            run_ip(&format!("link set net{net}n{node} master net{net} up"));
+            cluster.on_machine(node, || {
+                run_ip(&format!("address add 10.1.{net}.{node}/24 dev net{net}"));
+                run_ip(&format!("link set net{net} up"));
+            });
+        }
+    }
+    run_ip(&format!("address add {SBC}/32 dev net1"));
+    for node in cluster.numbers() {
+        cluster.on_machine(node, || run_ip("route add 10.9.0.0/16 via 10.1.1.100"));
+    }
+    for (from, to) in [
+        (SBC, PHONES),
+        ("10.1.1.100", PHONES),
+        ("10.1.2.100", CARRIER),
+    ] {
+        run_ip(&format!("rule add from {from} to 10.1.{to}.0/24 prohibit"));
+    }
+    Some(cluster)
+}
+
+fn trunk(host: &str, keys: &str) -> String {
+    format!(
+        "[[trunk]]\nname = 'telco'\ndestinations = ['sip:{host}:5070']\nauth = 'ip'\n\
+         sources = ['{SBC}', '10.1.1.100']\n{keys}\n\
+         [[route]]\nprefix = '9'\nstrip = 1\ntrunk = 'telco'\n\
+         [[number]]\nnumber = '4001'\ntarget = 'extension:1001'\npublic = true\n"
+    )
+}
+
+/// Returns the output of `site apply`.
+fn apply(cluster: &Apart, site: &Site) -> String {
+    let file = cluster.file("site.toml");
+    std::fs::write(
+        &file,
+        site.text()
+            .replace("[tenant]\n", "[tenant]\nemergency = ['112']\n"),
+    )
+    .expect("writable");
+    // It is refused until the nodes have reported their new subnets.
+    eventually(SOON, "the site is applied", || {
+        let (code, out, err) = cluster.command(&["site", "apply", file.to_str()?]);
+        assert!(code == 0 || err.contains("SW0119"), "{err}");
+        (code == 0).then(|| out + &err)
+    })
+}
+
+/// Waits until one node holds all these addresses.
+fn holder(cluster: &Apart, group: &[SocketAddr]) -> u8 {
+    eventually(SOON, "one node holds the group", || {
+        let nodes = cluster.any_api().list("/v1/nodes")?;
+        let node = nodes.iter().find(|node| {
+            let held = node["service_addresses"].as_array();
+            held.is_some_and(|held| {
+                group
+                    .iter()
+                    .all(|one| held.contains(&one.ip().to_string().into()))
+            })
+        })?;
+        cluster.machine(node_number(&node["id"])?)
+    })
+}
+
+struct Parties {
+    phone: Phone,
+    carrier: Phone,
+    /// The carrier's and the phone's end of each call.
+    calls: Vec<(Call, Call)>,
+}
+
+impl Parties {
+    fn new(carrier: &str, registrar: SocketAddr) -> Self {
+        let carrier: IpAddr = carrier.parse().expect("an address");
+        let carrier = Phone::at(SocketAddr::new(carrier, 5_070), "5550001", "", 620);
+        let phone = Phone::new(at(PHONES, 100).ip(), "1001", &secret("1001"), 440);
+        for party in [&carrier, &phone] {
+            party.set_policy(Policy::Answer {
+                after: Duration::ZERO,
+                talk: None,
+            });
+        }
+        eventually(SOON, "the phone registers", || {
+            (phone.register(registrar, 600) == Some(200)).then_some(())
+        });
+        eventually(SOON, "the trunk is probed", || {
+            (carrier.options_seen() > 0).then_some(())
+        });
+        Self {
+            phone,
+            carrier,
+            calls: Vec::new(),
+        }
+    }
+
+    fn dial(&mut self, server: SocketAddr, number: &str) {
+        let is_inbound = number == "4001";
+        let (from, to) = if is_inbound {
+            (&self.carrier, &self.phone)
+        } else {
+            (&self.phone, &self.carrier)
+        };
+        eventually(SOON, "the address is served", || from.options(server));
+        let before = to.calls().len();
+        let caller = from.call(server, number);
+        assert!(
+            caller.answered(SOON),
+            "{number} at {server}: {:?}",
+            caller.view()
+        );
+        let callee = to.incoming(before, SOON).expect("it was answered");
+        let ends = if is_inbound {
+            (caller, callee)
+        } else {
+            (callee, caller)
+        };
+        for (end, foreign) in [(&ends.0, "10.1.2."), (&ends.1, "10.1.1.")] {
+            let message = String::from_utf8(end.peer_message().bytes()).expect("text");
+            assert!(!message.contains(foreign), "{message}");
+        }
+        self.calls.push(ends);
+        self.assert_audio();
+    }
+
+    fn assert_audio(&self) {
+        for (carrier, phone) in &self.calls {
+            for (end, hz) in [(carrier, 440), (phone, 620)] {
+                end.audio().forget();
+                assert!(
+                    end.wait(SOON, |_| end.audio().hears(hz)).is_some(),
+                    "{:?}",
+                    end.view()
+                );
+            }
+        }
+    }
+
+    fn reinvites(&self) -> usize {
+        self.phone.changes_seen() + self.carrier.changes_seen()
+    }
+
+    fn hang_up(&mut self) {
+        for (carrier, phone) in self.calls.drain(..) {
+            phone.hang_up();
+            let view = carrier.ended(SOON).expect("the carrier gets the BYE");
+            assert!(
+                view.byes_from[0].1.to_string().starts_with("10.1.1."),
+                "{view:?}"
+            );
+        }
+    }
+}
+
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn inferred_networks_survive_a_link_and_a_node_failure() {
+    let Some(mut cluster) = start() else { return };
+    let all = [CARRIER, PHONES]
+        .into_iter()
+        .flat_map(|net| (21..=23).map(move |host| at(net, host)));
+    apply(
+        &cluster,
+        &Site::new(Takeover::Address, all).and(&trunk("10.1.1.100", "")),
+    );
+    let mut parties = Parties::new("10.1.1.100", at(PHONES, 21));
+    for host in 21..=23 {
+        parties.dial(at(CARRIER, host), "4001");
+    }
+    parties.dial(at(PHONES, 21), "95550001");
+
+    let group = [at(CARRIER, 21), at(PHONES, 21)];
+    for net in [PHONES, CARRIER] {
+        let unplugged = holder(&cluster, &group);
+        run_ip(&format!("link set net{net}n{unplugged} down"));
+        eventually(SOON, "the group moves", || {
+            (holder(&cluster, &group) != unplugged).then_some(())
+        });
+        parties.assert_audio();
+        run_ip(&format!("link set net{net}n{unplugged} up"));
+    }
+    cluster.kill(holder(&cluster, &group));
+    parties.assert_audio();
+    assert_eq!(parties.reinvites(), 0);
+
+    let (carrier, phone) = &parties.calls[0];
+    assert_eq!(carrier.offer_fax(), Some(200));
+    carrier.audio().send_fax(vec![vec![0, 1, 1, 2, 0, 0]; 20]);
+    eventually(SOON, "T.38 crosses the networks", || {
+        phone.audio().fax().pop()
+    });
+    parties.hang_up();
+    eventually(SOON, "one CDR per call", || {
+        cluster.any_api().cdrs().filter(|rows| rows.len() == 4)
+    });
+}
+
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn one_carrier_address_serves_all_calls_through_regrouping() {
+    let Some(mut cluster) = start() else { return };
+    let dns = NameServer::start(SocketAddr::new(phones(), 53));
+    dns.host("sbc.telco.test", 300, &[SBC]);
+    for node in cluster.numbers() {
+        let file = cluster.file(&format!("n{node}/node.toml"));
+        let text = std::fs::read_to_string(&file).expect("the node file");
+        let servers = format!("[node]\nname_servers = ['{}']\n", phones());
+        std::fs::write(file, text.replace("[node]\n", &servers)).expect("writable");
+        cluster.end(node);
+        cluster.run(node);
+    }
+    let site = |hosts: &[u8]| {
+        let all = (21..=23)
+            .map(|host| at(PHONES, host))
+            .chain(hosts.iter().map(|host| at(CARRIER, *host)));
+        Site::new(Takeover::Address, all).and(&trunk("sbc.telco.test", ""))
+    };
+    let is_warned = |cluster: &Apart| {
+        cluster
+            .command(&["doctor", "--output", "json"])
+            .1
+            .contains("reaches trunk telco")
+    };
+    apply(&cluster, &site(&[]));
+    eventually(SOON, "doctor warns", || is_warned(&cluster).then_some(()));
+    apply(&cluster, &site(&[21]));
+    let mut parties = Parties::new(SBC, at(PHONES, 22));
+    assert!(!is_warned(&cluster));
+    for host in 21..=23 {
+        parties.dial(at(PHONES, host), "95550001");
+    }
+    apply(&cluster, &site(&[23, 22, 21]));
+    parties.dial(at(CARRIER, 22), "4001");
+    cluster.kill(holder(&cluster, &[at(CARRIER, 21)]));
+    parties.assert_audio();
+    assert_eq!(parties.reinvites(), 0);
+    parties.hang_up();
+
+    parties.dial(at(PHONES, 22), "95550001");
+    parties.hang_up();
+    let survivor = holder(&cluster, &[at(PHONES, 22), at(CARRIER, 22)]);
+    let other = cluster.running().find(|node| *node != survivor);
+    cluster.kill(other.expect("two are left"));
+    parties.dial(at(PHONES, 22), "112");
+    parties.hang_up();
+}
+
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn reinvite_failover_keeps_each_leg_on_its_network() {
+    let Some(mut cluster) = start() else { return };
+    let registrar = Carrier::start(
+        SocketAddr::new(at(CARRIER, 100).ip(), 5_080),
+        ("acme", "secret"),
+        600,
+    );
+    std::fs::write(cluster.file("account.secret"), "secret\n").expect("writable");
+    let all = [PHONES, CARRIER]
+        .into_iter()
+        .flat_map(|net| (1..=3).map(move |host| at(net, host)));
+    let site = Site::new(Takeover::Reinvite, all)
+        .and("[[network]]\nname = 'carrier'\naddresses = ['10.1.1.3', '10.1.1.1', '10.1.1.2']")
+        .and("[public]\naddress = '203.0.113.5'")
+        .and(&trunk(SBC, "network = 'carrier'").replace(", '10.1.1.100'", ""))
+        .and(
+            "[[trunk]]\nname = 'account'\nauth = 'register'\nregistrar = 'sip:10.1.1.100:5080'\n\
+             user = 'acme'\npassword_file = 'account.secret'",
+        );
+    let output = apply(&cluster, &site);
+    assert!(!output.contains("reaches trunk"), "{output}");
+    let mut parties = Parties::new(SBC, at(PHONES, 1));
+    let contact = eventually(SOON, "the trunk registers", || registrar.contacts().pop());
+    assert!(contact.contains("@10.1.1."), "{contact}");
+    parties.dial(at(CARRIER, 1), "4001");
+    parties.dial(at(PHONES, 1), "95550001");
+
+    parties.carrier.set_policy(Policy::Ring);
+    let _caller = parties.phone.call(at(PHONES, 1), "95550002");
+    let orphan = parties.carrier.incoming(2, SOON).expect("it rings");
+    cluster.kill(1);
+    assert!(
+        orphan.ended(SOON).is_some(),
+        "the orphaned leg is cancelled"
+    );
+    eventually(SOON, "each leg is re-INVITEd", || {
+        (parties.reinvites() >= 4).then_some(())
+    });
+    parties.assert_audio();
+    parties.hang_up();
+}
