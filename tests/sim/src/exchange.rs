@@ -8,6 +8,7 @@ use strowger_actors::ports::{LegAnswer, LegEvent, Legs};
 use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{CallRow, Cause, Codec, LegRole, ObservedLegState};
 use strowger_core::ids::{BlobId, CallId, LegId};
+use strowger_core::limits::LEG_RECOVERY_MS;
 use strowger_core::pbx::transfer::TransferReport;
 use strowger_core::time::TimeMs;
 
@@ -407,6 +408,12 @@ impl World {
         entry.heard = true;
         let now = own.state.read().meta.now;
         let recent = now.since(row.answered_at.unwrap_or_default()) < PATIENCE;
+        let is_recoverable = own.state.read().has_level(3)
+            && answered
+            && matches!(
+                row.transport_role(),
+                LegRole::Agent(_) | LegRole::Extension(_)
+            );
         own.legs.insert(leg, entry);
         let Some(far) = far.filter(|_| !taken) else {
             self.report(node, life, leg, ended(Cause::FAILURE));
@@ -422,6 +429,15 @@ impl World {
         }
         if answered && incoming && recent {
             self.answer_caller(node, life, leg);
+        }
+        if is_recoverable && self.plan.loses_dialogs {
+            self.report(node, life, leg, LegEvent::DialogLost);
+            let delay = if self.chance.once_in(500) {
+                2 * LEG_RECOVERY_MS
+            } else {
+                self.chance.span(100, LEG_RECOVERY_MS)
+            };
+            self.duty_after(delay, (node, life), leg, Duty::Recovered);
         }
         true
     }
@@ -696,6 +712,18 @@ impl World {
         }
     }
 
+    fn answer_redial(&mut self, sender: Sender, entry: &Entry) {
+        if entry.ending.is_none() {
+            self.count("recovered legs");
+            self.report(
+                sender.node,
+                sender.life,
+                sender.leg,
+                LegEvent::Answered(entry.facts()),
+            );
+        }
+    }
+
     /// A timer of an incarnation's signalling or media.
     pub fn duty(&mut self, sender: Sender, duty: Duty) {
         let (node, life, leg) = (sender.node, sender.life, sender.leg);
@@ -743,6 +771,7 @@ impl World {
                     self.report(node, life, leg, LegEvent::Played(audio));
                 }
             }
+            Duty::Recovered => self.answer_redial(sender, &entry),
             Duty::Force => {
                 if entry.ending == Some(false) {
                     self.report(node, life, leg, ended(Cause::NORMAL));

@@ -243,7 +243,8 @@ impl World {
                 self.after(at, Event::Habit(far, Habit::Key(key)));
             }
         }
-        let patience = self.chance.span(5, 120_000);
+        let least = if self.plan.loses_dialogs { 20_000 } else { 5 };
+        let patience = self.chance.span(least, 120_000);
         self.after(patience, Event::Habit(far, Habit::HangUp));
         if self.chance.once_in(100) {
             let at = self.chance.span(100, 20_000);
@@ -553,6 +554,9 @@ impl World {
         let talk = if self.calm {
             // An agent who hangs up during the announcement has served no caller.
             SOUND + self.chance.within(500, 3_000)
+        } else if self.plan.loses_dialogs {
+            // Long enough for a failover and the grace period.
+            self.chance.within(30_000, 40_000)
         } else {
             // An agent who calls for a campaign stays until the customer has answered.
             let least = if self.plan.customers > 0 { 2_000 } else { 20 };

@@ -23,6 +23,8 @@ pub struct Plan {
     pub apply_faults: bool,
     /// The nodes have zones, which fail as a whole, and addresses fail back.
     pub zones: bool,
+    /// Called phones lose their dialogs in a failover, and are redialled.
+    pub loses_dialogs: bool,
     /// How many of a thousand messages between phones and exchange are lost at the first attempt.
     pub lost: u64,
     /// Log entries that are kept. A node that is further behind gets a snapshot.
@@ -80,6 +82,7 @@ impl Plan {
             kill_every_ms: None,
             apply_faults: seed.is_multiple_of(3),
             zones: seed.is_multiple_of(5),
+            loses_dialogs: seed % 16 == 7,
             lost: *chance.pick(&[0, 10, 50, 150]).unwrap_or(&0),
             log_kept: chance.span(20, 2_000),
             agents: chance.within(2, 10),

@@ -113,6 +113,8 @@ pub enum Duty {
     Unanswered,
     /// A far end's BYE is answered, committed or not.
     AnswerBye,
+    /// A phone that lost its dialog answers the redial.
+    Recovered,
     /// A leg that is over is deleted.
     Drop,
 }

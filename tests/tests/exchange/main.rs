@@ -70,6 +70,7 @@ mod lamps;
 mod late_offer;
 mod lead_lists;
 mod leap;
+mod leg_recovery;
 mod login;
 mod low_disk;
 mod machines;

@@ -13,11 +13,8 @@ use strowger_tests::poll::eventually;
 
 use super::apart::{SOON, answers, hears, phone, site};
 
-/// A far end that hears nothing is given up 64 · T1 after the re-INVITE. The caller then hears an announcement.
-const UNHEARD_MAX: Duration = Duration::from_secs(50);
-
-/// How long a phone takes to answer a re-INVITE: longer than a dead node goes unnoticed.
-const SLOW: Duration = Duration::from_secs(4);
+/// How long a phone takes to answer a re-INVITE: longer than a dead node goes unnoticed, but not until a redial.
+const SLOW: Duration = Duration::from_secs(3);
 
 /// A call with such a phone.
 struct Talk {
@@ -28,6 +25,17 @@ struct Talk {
 }
 
 impl Talk {
+    /// The call continues in a new dialog, in which the phone then hangs up.
+    fn assert_redialled(&self, cluster: &Apart) {
+        let redial = self.phone.incoming(1, SOON).expect("a second INVITE");
+        hears(&redial, 440, &self.number);
+        self.ends[0].audio().forget();
+        hears(&self.ends[0], 620, &self.number);
+        redial.hang_up();
+        self.ends[0].ended(SOON).expect("the caller gets a BYE");
+        one_record(cluster, &self.number);
+    }
+
     /// The caller calls through the node that is to die, and the phone at `number` behaves like this when it
     /// is told of the move.
     fn begin(
@@ -53,7 +61,7 @@ impl Talk {
 }
 
 /// Checks that the call leaves one record.
-fn one_record(cluster: &Apart, number: &str) {
+pub(super) fn one_record(cluster: &Apart, number: &str) {
     let own = |row: &Value| row["to"] == number;
     let rows = eventually(SOON, &format!("{number} has its record"), || {
         let rows: Vec<Value> = cluster.any_api().cdrs()?.into_iter().filter(own).collect();
@@ -90,11 +98,7 @@ fn phones_that_refuse_the_move_are_asked_again_or_ended() {
     let [changing, failing, forbidding, unable, forgetful] = &talks;
 
     for (talk, status) in [(forbidding, 403), (unable, 488)] {
-        for end in &talk.ends {
-            let view = end.ended(SOON).expect("the call ends at both ends");
-            assert!(view.ended_by_peer, "{view:?}");
-        }
-        one_record(&cluster, &talk.number);
+        talk.assert_redialled(&cluster);
         let logged = cluster.numbers().any(|number| {
             let mut lines = cluster.log(number).into_iter();
             lines.any(|line| {
@@ -103,7 +107,7 @@ fn phones_that_refuse_the_move_are_asked_again_or_ended() {
         });
         assert!(logged, "SW0303 names {status}");
         println!(
-            "{} refused with {status}: ended, and the log says so",
+            "{} refused with {status}: redialled, and the log says so",
             talk.number
         );
     }
@@ -136,7 +140,7 @@ fn phones_that_refuse_the_move_are_asked_again_or_ended() {
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
-fn phone_that_never_hears_of_the_move_is_given_up() {
+fn phone_that_never_hears_of_the_move_is_redialled() {
     let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
         return;
     };
@@ -144,16 +148,8 @@ fn phone_that_never_hears_of_the_move_is_given_up() {
     let places = [victim, victim % 3 + 1].map(service);
     let caller = phone(places[1], "1001", 440);
     let behind = Talk::begin(&caller, places, "1007", Changes::Unheard);
-    let killed_at = cluster.kill(victim);
-    let told = behind.ends[0].ended(UNHEARD_MAX);
-    let told = told.expect("the caller of who cannot be reached is told");
-    assert!(told.ended_by_peer, "{told:?}");
-    one_record(&cluster, &behind.number);
-    println!(
-        "{} was never reached: ended {} s after the kill",
-        behind.number,
-        killed_at.elapsed().as_secs()
-    );
+    cluster.kill(victim);
+    behind.assert_redialled(&cluster);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 

@@ -21,7 +21,7 @@ fn phones() -> World {
     world
 }
 
-fn set(world: &mut World, extension: &str, changes: &[(ForwardWhen, &str)]) -> Reply {
+pub fn set(world: &mut World, extension: &str, changes: &[(ForwardWhen, &str)]) -> Reply {
     let changes = changes.iter().map(|(when, to)| ForwardChange {
         when: *when,
         to: Some((*to).to_owned()),

@@ -74,6 +74,7 @@ mod lamps;
 mod layers;
 mod lead_lists;
 mod leads;
+mod leg_recovery;
 mod level;
 mod limits;
 mod listening;

@@ -155,7 +155,8 @@ async fn read<S>(
         patience = limits::CONNECTION_IDLE_MAX;
         if bytes.iter().all(u8::is_ascii_whitespace) {
             // A page cannot send pings, and some send what streams have for that (RFC 5626 §3.5.1).
-            if bytes == b"\r\n\r\n" {
+            // Without a response, the softphone leaves a node that has lost its lease.
+            if bytes == b"\r\n\r\n" && !transport.is_quiet() {
                 send(transport, receiver, &flow, &Bytes::from_static(b"\r\n"));
             }
             continue;

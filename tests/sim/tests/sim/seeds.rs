@@ -266,3 +266,25 @@ fn a_day_with_a_kill_every_five_minutes_leaves_nothing_behind() {
     assert!(outcome.faults >= 287, "a kill every five minutes");
     nothing_is_broken(&[outcome]);
 }
+
+#[test]
+fn callers_outlast_lost_dialogs() {
+    let outcomes = run_all(1..3, |seed| Plan {
+        loses_dialogs: true,
+        nodes: 3,
+        kill_every_ms: Some(12_000),
+        first_level: FEATURE_LEVEL,
+        agents: 10,
+        call_every_ms: 1_500,
+        ..brief(seed)
+    });
+    nothing_is_broken(&outcomes);
+    for activity in ["recovered legs", "rescued callers"] {
+        assert!(
+            outcomes
+                .iter()
+                .any(|outcome| outcome.counts.contains_key(activity)),
+            "no {activity}"
+        );
+    }
+}

@@ -110,8 +110,8 @@ impl State {
         };
         let ended_at = leg.ended_at.unwrap_or_default();
         call.talk_ended_at = call.answered_at.map(|answered| ended_at.max(answered));
-        let goes_on = self.transferor_left(id, leg.id)
-            || self.rescue_peer(id, leg).is_some()
+        let goes_on = self.rescue_peer(id, leg).is_some()
+            || self.transferor_left(id, leg.id)
             || self.requeue_after_phone_loss(id, leg)
             || self.treat_party_loss(id, leg).is_some()
             || self.try_start_survey(id, leg);

@@ -28,7 +28,14 @@ impl State {
         let queue =
             queue.filter(|queue| call.is_acd_customer(peer) && site.queues.contains_key(*queue));
         let peer = peer.id;
-        if let Some((agent, queue)) = self.agent_of_leg(call, lost).zip(queue.cloned()) {
+        let agent = self.agent_of_leg(call, lost);
+        // The agent may have been lost first, while consulting this party.
+        let lost_agent = call
+            .legs
+            .iter()
+            .filter(|leg| leg.recovery_until.is_some())
+            .find_map(|leg| self.agent_of_leg(call, leg));
+        if let Some((agent, queue)) = agent.or(lost_agent).zip(queue.cloned()) {
             self.take_peer_from(
                 id,
                 peer,
