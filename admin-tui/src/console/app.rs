@@ -645,7 +645,7 @@ impl App {
             ConsoleKeyAction::Describe => self.describe(now),
             ConsoleKeyAction::Query => self.edit_query(),
             ConsoleKeyAction::Open => self.open(now),
-            ConsoleKeyAction::Back => self.back(),
+            ConsoleKeyAction::Back => self.back(now),
             ConsoleKeyAction::Find => {
                 if self.view == View::Now {
                     self.show_view(View::Anyone);
@@ -792,7 +792,7 @@ impl App {
         self.refusals.remove(&topic);
     }
 
-    fn back(&mut self) {
+    fn back(&mut self, now: Instant) {
         if self.opened.pop().is_some() {
             return self.ask_anew();
         }
@@ -805,6 +805,11 @@ impl App {
         if self.view == View::Now {
             // The callers of the worst queue are shown again.
             self.selections.remove(&Pane::Queues);
+        } else if !self.filter().is_empty()
+            && let Some(index) = self.selected_index(self.focus(), &self.grid(self.focus(), now))
+        {
+            // The cursor stays on the row that the filter found.
+            self.select(self.focus(), index, now);
         }
         let filter = self.filters.remove(&self.view).unwrap_or_default();
         if filter.is_empty()

@@ -202,7 +202,7 @@ pub use self::transfers::{FailedForward, Transfer};
 pub use self::trunks::{Destination, Trunk};
 pub use self::users::{
     AcceptInvitation, AgentPin, LoginRequest, LoginSession, NewUser, PasswordChange, SessionToken,
-    TotpChange, TotpKey, User, UserInvitation,
+    TotpChange, TotpKey, User, UserEdit, UserInvitation,
 };
 pub use self::wording::reword;
 

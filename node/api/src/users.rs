@@ -34,6 +34,21 @@ pub struct User {
     pub sessions: u64,
     /// Time of the last login.
     pub last_login_at: Option<String>,
+    /// Changes with the role, scope and credentials.
+    #[serde(default)]
+    pub version: u64,
+}
+
+/// A change to an administrator, supervisor or reader. Omitted fields are unchanged.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UserEdit {
+    /// `admin`, `supervisor` or `reader`.
+    pub role: Option<String>,
+    /// Limits a supervisor or reader to these queues; empty for all queues.
+    pub queues: Option<Vec<String>>,
+    /// Fail with 409 unless the user has this version.
+    pub version: Option<u64>,
 }
 
 /// A request to add a user.

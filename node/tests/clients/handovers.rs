@@ -102,6 +102,10 @@ impl Centre {
     /// Invites a user for g1, and returns the session.
     async fn invite(&self, inviter: &str) -> String {
         let user = json!({"name": "gil", "role": "agent", "agent": "g1"});
+        self.enrol(inviter, user).await
+    }
+
+    async fn enrol(&self, inviter: &str, user: Value) -> String {
         let (_, invited, text) = self
             .bench
             .ask_as(Some(inviter), "POST", "/v1/users", Some(&user))
@@ -655,4 +659,66 @@ async fn statistics_stay_with_the_client_that_owned_the_queue() {
             centre.assert_answered(&logins, expected).await;
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_users_new_role_and_queues_apply_from_the_next_login() {
+    let centre = Centre::new().await;
+    let (bench, admin) = (&centre.bench, &centre.bench.token);
+    let session = centre
+        .enrol(
+            admin,
+            json!({"name": "sue", "role": "supervisor", "queues": ["main"]}),
+        )
+        .await;
+    centre.invite(admin).await;
+    let version = bench.get("/v1/users/sue").await["version"].clone();
+    let acme = bench
+        .token(json!({"role": "admin", "client": "acme"}))
+        .await;
+    centre.apply("zeta-sales", "interim").await;
+    centre.apply("ring_s = 600", "ring_s = 60").await;
+    for (token, user, edit, status) in [
+        (&session, "sue", json!({"role": "admin"}), 403),
+        (&acme, "sue", json!({"role": "admin"}), 404),
+        (admin, "gil", json!({"role": "admin"}), 400),
+        (admin, "sue", json!({"queues": ["none"]}), 404),
+        (
+            admin,
+            "sue",
+            json!({"queues": ["zeta-sales"], "version": version}),
+            200,
+        ),
+        (
+            admin,
+            "sue",
+            json!({"role": "admin", "version": version}),
+            409,
+        ),
+        (admin, "sue", json!({"role": "reader"}), 200),
+    ] {
+        let found = bench
+            .status(token, "PATCH", &format!("/v1/users/{user}"), &edit)
+            .await;
+        assert_eq!(found.0, status, "{edit}");
+    }
+    assert_eq!(
+        bench
+            .ask("DELETE", &format!("/v1/users/sue?version={version}"), None)
+            .await
+            .0,
+        409
+    );
+    assert!(bench.context.authenticate(&session).is_none());
+    let login = centre
+        .post("/v1/login", json!({"user": "sue", "password": PASSWORD}))
+        .await;
+    let session = text_at(&login, "/token");
+    assert_eq!(centre.get(session, "/v1/session").await["role"], "reader");
+    let queues = centre.get(session, "/v1/queues").await;
+    assert!(
+        queues[0]["name"] == "zeta-sales" && queues[1].is_null(),
+        "{queues}"
+    );
+    assert_eq!(centre.get(session, "/v1/cdrs").await, json!([]));
 }

@@ -214,7 +214,7 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
     ("trunk.up", "a trunk destination is reachable", "destination"),
     ("trunk.used", "the trunk was enabled", ""),
     ("user.added", "a user was added", "role"),
-    ("user.changed", "the user's password, TOTP or PIN was changed or reset, or the user was disabled or enabled", "what"),
+    ("user.changed", "the user's role, scope, password, TOTP or PIN was changed or reset, or the user was disabled or enabled", "what"),
     ("user.logged_in", "the user logged in", ""),
     ("user.logged_out", "a session of the user ended", ""),
     ("user.login_failed", "a wrong password or TOTP code was entered", ""),

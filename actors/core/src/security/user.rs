@@ -53,6 +53,9 @@ pub struct UserRow {
     /// Set if a queue-scoped supervisor issued the last invitation.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub inviter: Option<Inviter>,
+    /// The id minted when its queues last changed. Their names denote the queues of that time.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub scope_id: Option<u64>,
 }
 
 /// The issuer of an invitation, who can use it. It therefore opens no older history beyond the issuer's queues.
@@ -181,4 +184,6 @@ pub enum UserChange {
     Disable,
     /// Permits logins again.
     Enable,
+    /// Replaces the role and queues with these, and ends all sessions. The credentials are kept.
+    Access(Box<TokenSpec>),
 }

@@ -3,7 +3,7 @@
 use clap::Subcommand;
 use clap::builder::ArgPredicate;
 use serde_json::Value;
-use strowger_api::{AgentPin, NewUser, ops};
+use strowger_api::{AgentPin, NewUser, UserEdit, ops};
 
 use super::token::text_field;
 use crate::cli::Session;
@@ -38,6 +38,25 @@ pub enum UserVerb {
     },
     /// List users
     List,
+    /// Show details
+    Show {
+        /// Login name
+        name: String,
+    },
+    /// Change the role or queues of an administrator, supervisor or reader, and end their sessions
+    Set {
+        /// Login name
+        name: String,
+        /// The new role
+        #[arg(long, value_parser = ["admin", "supervisor", "reader"], required_unless_present_any = ["queues", "all_queues"])]
+        role: Option<String>,
+        /// Replace the user's queues; repeatable
+        #[arg(long = "queue", value_name = "NAME")]
+        queues: Vec<String>,
+        /// Remove the limit to queues
+        #[arg(long, conflicts_with = "queues")]
+        all_queues: bool,
+    },
     /// Discard a user's credentials and sessions, and print a new invitation link
     Reset {
         /// Login name
@@ -94,6 +113,21 @@ pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
                 agent_number: number,
             };
             return print_invitation(session, &client.send(ops::user_add().json(), &user)?);
+        }
+        UserVerb::Show { name } => return session.show(ops::user_show(&name), &shape::USER),
+        UserVerb::Set {
+            name,
+            role,
+            queues,
+            all_queues,
+        } => {
+            let queues = (all_queues || !queues.is_empty()).then_some(queues);
+            let edit = UserEdit {
+                role,
+                queues,
+                version: None,
+            };
+            client.send(ops::user_set(&name).json(), &edit)?
         }
         UserVerb::Reset { name } => {
             return print_invitation(session, &client.call(ops::user_reset(&name).json())?);

@@ -316,7 +316,13 @@ impl Entry {
             .iter()
             .find_map(|item| bind_path(item, action.operation.path, row))
         {
-            // A key may extend into the query, like the client of a DNC entry.
+            // The query may take the row's version, or part of its key, like the client of a DNC entry.
+            if action.is_mutating() {
+                keys.extend(
+                    row.get("version")
+                        .map(|version| ("version".to_owned(), version.clone())),
+                );
+            }
             keys.retain(|name, _| {
                 action
                     .input(name)

@@ -402,3 +402,15 @@ fn night_mode_lasts_until_the_next_scheduled_change() {
     });
     assert!(matches!(&effects[..], [Effect::Do(action)] if action.order == closed));
 }
+
+#[test]
+fn a_user_is_edited_or_removed_only_in_the_version_shown() {
+    let users = json!([{ "name": "bob", "role": "admin" }, { "name": "sue", "role": "reader", "queues": [], "version": 7 }]);
+    let mut desk = Desk::with_list("users", users);
+    desk.keys("/sue\n\u{1b}");
+    assert_eq!(sent(&desk.keys("xy")).1, "DELETE /v1/users/sue?version=7");
+    assert_eq!(
+        sent(&desk.keys("E\tmain\ny")).2,
+        json!({ "queues": ["main"], "version": 7 })
+    );
+}

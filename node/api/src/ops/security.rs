@@ -36,9 +36,15 @@ operations! {
     /// Lists the users that the caller may manage.
     user_list(): GET "/v1/users" -> [User],
         "user list" [Queues, No, No], Account, ui [Fields("name role login disabled queues last_login_at client")];
+    /// Returns a user.
+    user_show(name): GET "/v1/users/{name}" -> User,
+        "user show" [Queues, No, No], Account, errors [404], ui [Hidden];
     /// Adds a user, and returns the invitation link.
     user_add(): POST "/v1/users" body(NewUser) -> UserInvitation,
         "user add" [Queues, No, No], Account, errors [400, 404, 409], ui [Fields("name role queues"), Secret("link")];
+    /// Changes a user's role or queues, and ends the user's sessions.
+    user_set(name): PATCH "/v1/users/{name}" body(UserEdit) -> User,
+        "user set" [ClientAdmin, No, No], Account, errors [400, 404, 409], ui [Fields("role queues"), Destructive];
     /// Discards a user's password, single sign-on identity, TOTP key, PIN and sessions, and returns a new invitation link.
     user_reset(name): POST "/v1/users/{name}/reset" -> UserInvitation,
         "user reset" [Queues, No, No], Account + Essential, errors [404], ui [Secret("link"), Destructive];
@@ -55,8 +61,8 @@ operations! {
     user_enable(name): POST "/v1/users/{name}/enable" -> _,
         "user enable" [Queues, No, No], Account + Essential, errors [404, 409];
     /// Removes a user and all sessions. The agent is signed out, and stays in the site configuration.
-    user_remove(name): DELETE "/v1/users/{name}" -> _,
-        "user remove" [Queues, No, No], Account, errors [404];
+    user_remove(name): DELETE "/v1/users/{name}" query(UserVersionQuery) -> _,
+        "user remove" [Queues, No, No], Account, errors [404, 409];
     /// Shows the user or token that made the request.
     session_show(): GET "/v1/session" -> LoginSession,
         "session show" [Yes, Yes, Yes], Account + Portal;
@@ -121,6 +127,13 @@ pub struct AuditQuery {
     pub to: Option<String>,
     /// Filter by token name or id.
     pub by: Option<String>,
+}
+
+/// A precondition for removing a user.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct UserVersionQuery {
+    /// Fail with 409 unless the user has this version.
+    pub version: Option<u64>,
 }
 
 /// A risk in the configuration.

@@ -57,6 +57,7 @@ impl State {
             last_login_at: None,
             is_disabled: false,
             inviter: self.scoped_inviter(id),
+            scope_id: None,
         };
         if let Err(refusal) = self.check_user(&user) {
             return Reply::Refused(refusal);
@@ -166,15 +167,11 @@ impl State {
                 self.log_out_user(&user);
                 return Reply::Done;
             }
-            UserChange::Remove => {
-                self.log_out_user(&user);
-                self.batch.secrets.push((user.totp_secret(), None));
-                self.delete_user(name);
-                if let Some(extension) = user.access.extension {
-                    self.vacate_extension(&user.access.tenant, extension);
-                }
-                return Reply::Done;
-            }
+            UserChange::Remove => return self.remove_user(user),
+            UserChange::Access(access) => match self.set_user_access(&mut user, *access) {
+                Ok(()) => "access",
+                Err(refusal) => return Reply::Refused(refusal),
+            },
             UserChange::Pin(pin) => {
                 (user.pin, user.pin_failures) = (Some(pin), None);
                 "pin"
@@ -213,6 +210,43 @@ impl State {
         self.users.insert(user);
         self.event("user.changed", name, [("what", what.into())]);
         Reply::Done
+    }
+
+    fn remove_user(&mut self, user: UserRow) -> Reply {
+        self.log_out_user(&user);
+        self.batch.secrets.push((user.totp_secret(), None));
+        self.delete_user(user.name());
+        if let Some(extension) = user.access.extension {
+            self.vacate_extension(&user.access.tenant, extension);
+        }
+        Reply::Done
+    }
+
+    fn set_user_access(&mut self, user: &mut UserRow, new: TokenSpec) -> Result<(), Rejection> {
+        let access = TokenSpec {
+            role: new.role,
+            is_client_admin: new.is_client_admin,
+            queues: new.queues,
+            ..user.access.clone()
+        };
+        access.validate().map_err(Rejection::Conflict)?;
+        self.check_scope(&access)?;
+        if self
+            .tokens
+            .values()
+            .any(|row| !row.is_session && row.spec.impersonates(&access))
+        {
+            let name = user.name();
+            return Err(Rejection::Conflict(format!(
+                "a token with another role is named {name}: revoke it first"
+            )));
+        }
+        self.fence_logins(user, None);
+        if access.queues != user.access.queues {
+            user.scope_id = Some(user.revision);
+        }
+        user.access = access;
+        Ok(())
     }
 
     /// Uses up the TOTP code or invitation of a login, so that no node accepts it again.

@@ -64,13 +64,13 @@ impl HistoryAccess {
     }
 }
 
-/// The id of a token, or of a session's user.
+/// The id of a token, or the id at which a session's user was granted its scope.
 pub(super) fn issue_id(state: &State, token: &TokenRow) -> u64 {
     let user = state
         .users
         .get(&token.spec.name)
         .filter(|_| token.is_session);
-    user.map_or(token.id.0, |user| user.id)
+    user.map_or(token.id.0, |user| user.scope_id.unwrap_or(user.id))
 }
 
 /// The place among ids of the event with this key: just before those of its log entry, so that the events of a site

@@ -4,11 +4,12 @@
 use std::net::SocketAddr;
 
 use axum::Json;
-use axum::extract::Path;
+use axum::extract::{Path, Query};
 use axum::http::HeaderMap;
 use axum::http::uri::Authority;
 use serde_json::{Value, json};
 use strowger_api as api;
+use strowger_api::ops::UserVersionQuery;
 use strowger_core::ids::TenantId;
 use strowger_core::limits::TOKEN_NAME_BYTES;
 use strowger_core::security::access::{ADMIN, Role};
@@ -34,6 +35,16 @@ pub async fn list(reader: Reader) -> Result<Json<Vec<api::User>>, ApiError> {
         .iter()
         .map(|(user, sessions)| view(user, *sessions, now));
     Ok(Json(users.collect()))
+}
+
+pub async fn show(reader: Reader, Path(name): Path<String>) -> Result<Json<api::User>, ApiError> {
+    let name = credentials::normalise_name(&name);
+    let found = reader
+        .users()
+        .into_iter()
+        .find(|(user, _)| user.name() == name);
+    let (user, sessions) = found.ok_or_else(|| ApiError::not_found(format!("user {name:.80}")))?;
+    Ok(Json(view(&user, sessions, reader.now())))
 }
 
 pub(super) fn view(user: &UserRow, sessions: u64, now: TimeMs) -> api::User {
@@ -63,6 +74,7 @@ pub(super) fn view(user: &UserRow, sessions: u64, now: TimeMs) -> api::User {
         pin: user.pin.is_some().then(|| pin.to_owned()),
         sessions,
         last_login_at: user.last_login_at.map(TimeMs::rfc3339),
+        version: user.revision,
     }
 }
 
@@ -143,6 +155,66 @@ fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<New
     })
 }
 
+pub async fn set(
+    reader: Reader,
+    Path(name): Path<String>,
+    Body(edit): Body<api::UserEdit>,
+) -> Result<Json<api::User>, ApiError> {
+    let user = unchanged_user(&reader, &name, edit.version)?;
+    reader.require_level(3, "changing a user's role or queues")?;
+    let old = view(&user, 0, reader.now());
+    let role = edit.role.unwrap_or_else(|| old.role.clone());
+    // The supervisor who invited an agent may know the password, so a promotion needs a new invitation.
+    if [&role, &old.role]
+        .iter()
+        .any(|role| matches!(role.as_str(), "agent" | "user"))
+    {
+        return Err(ApiError::bad_request(
+            "the roles agent and user cannot be changed or assigned",
+            "remove the user and add them again; `strowger agent set` changes an agent's queues",
+        ));
+    }
+    let queues = edit
+        .queues
+        .or((role != "admin").then_some(old.queues))
+        .unwrap_or_default();
+    set_audit_target(format!("{} ({role}) {}", old.name, queues.join(", ")).trim_end());
+    let request = api::TokenRequest {
+        role,
+        name: old.name,
+        agent: None,
+        extension: None,
+        queues,
+        client: old.client,
+        days: None,
+    };
+    let mut access = tokens::token_spec(
+        request,
+        reader.tenant(),
+        "",
+        "see `strowger user set --help`",
+    )?;
+    access.hash = user.access.hash;
+    if access != user.access {
+        reader
+            .change_user(&user, UserChange::Access(Box::new(access)))
+            .await?;
+    }
+    show(reader, Path(name)).await
+}
+
+fn unchanged_user(reader: &Reader, name: &str, version: Option<u64>) -> Result<UserRow, ApiError> {
+    let user = reader.managed_user(name)?;
+    if version.is_some_and(|version| version != user.revision) {
+        return Err(ApiError::new(
+            code::REFUSED,
+            format!("user {} was changed or replaced meanwhile", user.name()),
+            "review the user and try again",
+        ));
+    }
+    Ok(user)
+}
+
 pub async fn reset(
     reader: Reader,
     Path(name): Path<String>,
@@ -181,8 +253,12 @@ async fn switch(reader: &Reader, name: &str, change: UserChange) -> Result<Json<
     Ok(Json(json!({"name": user.name()})))
 }
 
-pub async fn remove(reader: Reader, Path(name): Path<String>) -> Result<Json<Value>, ApiError> {
-    let user = reader.managed_user(&name)?;
+pub async fn remove(
+    reader: Reader,
+    Path(name): Path<String>,
+    Query(query): Query<UserVersionQuery>,
+) -> Result<Json<Value>, ApiError> {
+    let user = unchanged_user(&reader, &name, query.version)?;
     reader.change_user(&user, UserChange::Remove).await?;
     Ok(Json(json!({"name": user.name()})))
 }
