@@ -263,6 +263,9 @@ pub struct AbandonedCaller {
     pub since_at: String,
     /// Time of the last abandon.
     pub last_at: String,
+    /// The last abandoned call, if there were several.
+    #[serde(default)]
+    pub last_call: Option<String>,
     /// The caller's number as dialled from an extension; `null` if there is no outbound route.
     pub dial: Option<String>,
     /// The caller's pending callback in the queue.

@@ -55,7 +55,9 @@ pub struct ReplayWait {
 pub struct ReplayAgent {
     /// The agent's ID.
     pub id: String,
-    /// The current name, unless the ID has been removed or reused.
+    /// True if the agent has since been removed. The ID may now be someone else's.
+    pub former: bool,
+    /// The current name, unless `former`.
     pub name: Option<String>,
     /// The current team, likewise.
     pub team: Option<String>,

@@ -722,3 +722,44 @@ async fn a_users_new_role_and_queues_apply_from_the_next_login() {
     );
     assert_eq!(centre.get(session, "/v1/cdrs").await, json!([]));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_does_not_mistake_an_agent_for_the_next_holder_of_the_id() {
+    let centre = Centre::new().await;
+    let context = &centre.bench.context;
+    let path = format!("/v1/replay?at={}", context.now().rfc3339());
+    let replayed = async |token: &str| {
+        context
+            .analytics
+            .catch_up(std::time::Duration::from_secs(60))
+            .expect("the feed");
+        let floor = centre.get(token, &path).await;
+        let agent = floor["agents"]
+            .as_array()?
+            .iter()
+            .find(|one| one["id"] == "g1")?;
+        Some(json!([agent["former"], agent["name"], agent["queues"]]))
+    };
+    let before = replayed(&centre.bench.token).await;
+    assert_eq!(before, Some(json!([false, null, ["zeta-sales"]])));
+    centre.apply("\"g1\"", "\"g2\"").await;
+    let values =
+        json!({"name": "Successor", "extension": "1050", "queues": ["main"], "signed_in": true});
+    centre
+        .post(
+            "/v1/site/objects/agent",
+            json!({"name": "g1", "values": values}),
+        )
+        .await;
+    assert_eq!(
+        replayed(&centre.bench.token).await,
+        Some(json!([true, null, []]))
+    );
+    for scope in [json!({"client": "acme"}), json!({"queues": ["main"]})] {
+        assert_eq!(replayed(&centre.supervisor(scope).await).await, None);
+    }
+    centre
+        .post("/v1/site/rollback", json!({"version": 1}))
+        .await;
+    assert_eq!(replayed(&centre.bench.token).await, before);
+}

@@ -38,6 +38,9 @@ pub struct AbandonedCallerRow {
     pub since: TimeMs,
     /// When the caller gave up last.
     pub last_at: TimeMs,
+    /// The latest abandoned call of a repeat caller.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub last_call: Option<CallId>,
 }
 
 impl AbandonedCallerRow {

@@ -35,7 +35,10 @@ fn customer_who_gives_up_twice_has_one_row_until_somebody_talks() {
     let mut world = World::new();
     gives_up(&mut world, CUSTOMER, "4008");
     gives_up(&mut world, "1005", "4008");
-    gives_up(&mut world, CUSTOMER, "4008");
+    let last = gives_up(&mut world, CUSTOMER, "4008");
+    let latest =
+        world.state(|state| Vec::from_iter(state.unreached.values().map(|row| row.last_call)));
+    assert_eq!(latest, [Some(last), None]);
     let both = [
         (CUSTOMER.to_string(), 2, 20_000),
         ("1005".to_string(), 1, 10_000),

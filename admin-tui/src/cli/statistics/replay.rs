@@ -63,8 +63,9 @@ fn rows(replay: &Replay) -> Vec<Value> {
     });
     let agents = replay.agents.iter().map(|agent| {
         let contact = agent.contact.as_ref();
+        let id = format!("{}{}", agent.id, if agent.former { " (former)" } else { "" });
         json!({
-            "agent": agent.id, "name": agent.name, "state": agent.state, "state_ms": agent.state_ms,
+            "agent": id, "name": agent.name, "state": agent.state, "state_ms": agent.state_ms,
             "total_ms": agent.total_ms, "detail": agent.reason, "queue": contact.map(|one| &one.queue),
             "party": contact.and_then(customer), "contact": contact.map(|one| &one.id),
         })

@@ -53,7 +53,15 @@ impl App {
         match (key, view) {
             (PastKey::Replay, _) => match target {
                 Some(Target {
-                    kind: TargetKind::Talk | TargetKind::Unreached,
+                    kind: TargetKind::Unreached,
+                    id,
+                }) => {
+                    let caller = self.model.unreached.iter().find(|one| one.id == id);
+                    let last = caller.and_then(|caller| caller.last_call.clone());
+                    self.open_replay(None, last.or(Some(id)));
+                }
+                Some(Target {
+                    kind: TargetKind::Talk,
                     id,
                 }) => self.open_replay(None, Some(id)),
                 _ => self.ask_time(View::Replay),
@@ -143,7 +151,11 @@ impl App {
     /// Opens a row: a subject's intervals, an interval's replay, or a replayed agent's call.
     pub fn open_past_row(&mut self, id: &str) {
         match (self.view, self.model.past.shows_intervals) {
-            (View::Replay, _) => self.open_page(replay::agent_target(&self.model.past, id)),
+            (View::Replay, _) => {
+                if let Some(target) = replay::agent_target(&self.model.past, id) {
+                    self.open_page(target);
+                }
+            }
             (view, true) if self.model.past.day(view) > self.model.past.today => {}
             (_, true) => self.open_replay(Some(id.to_owned()), None),
             (view, false) => {

@@ -105,14 +105,14 @@ pub(super) fn grid(look: &ViewContext<'_>) -> Grid {
     Grid::new(&COLUMNS, rows, look.words)
 }
 
-/// What an agent's row opens: their contact, or else the agent.
-pub(super) fn agent_target(past: &PastModel, id: &str) -> Target {
+/// What an agent's row opens: their contact, or else the agent, unless the ID is no longer theirs.
+pub(super) fn agent_target(past: &PastModel, id: &str) -> Option<Target> {
     let agent = past
         .floor()
-        .and_then(|floor| floor.agents.iter().find(|agent| agent.id == id));
-    match agent.and_then(|agent| agent.contact.as_ref()) {
-        Some(contact) => Target::new(contact_kind(contact), &contact.id),
-        None => Target::new(TargetKind::Agent, id),
+        .and_then(|floor| floor.agents.iter().find(|agent| agent.id == id))?;
+    match &agent.contact {
+        Some(contact) => Some(Target::new(contact_kind(contact), &contact.id)),
+        None => (!agent.former).then(|| Target::new(TargetKind::Agent, id)),
     }
 }
 
@@ -150,8 +150,13 @@ fn agent_row(look: &ViewContext<'_>, agent: &ReplayAgent) -> Row {
         _ => look.display_state(&agent.state),
     };
     let details = contact.map(|contact| contact_label(look, contact));
+    let name = if agent.former {
+        text_cell(&look.format("{agent} (former)", &[("agent", agent.id.as_str())]))
+    } else {
+        text_cell(&agent_label(agent.name.as_deref(), &agent.id))
+    };
     let cells = vec![
-        text_cell(&agent_label(agent.name.as_deref(), &agent.id)),
+        name,
         text_cell(&state).tone(agent_tone(&agent.state)),
         duration_cell(Some(agent.state_ms)),
         duration_cell(agent.total_ms),

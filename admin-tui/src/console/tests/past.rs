@@ -162,3 +162,20 @@ fn a_search_pages_and_leads_to_a_sip_message() {
     desk.keys("\n");
     assert_shown(&mut desk, &["Call-ID: a"]);
 }
+
+#[test]
+fn a_repeat_callers_last_abandon_is_replayed_without_an_agents_successor() {
+    let mut desk = Desk::new();
+    desk.app.model.unreached[0].last_call = Some("call_12".to_owned());
+    desk.keys("9B");
+    let floor = json!({ "at": ago(600), "agents": [{ "id": "agent002", "former": true, "state": "ready" }] });
+    respond(
+        &mut desk,
+        Topic::Past,
+        "call=call_12",
+        PastData::Replay(made(floor)),
+    );
+    desk.keys("\n");
+    assert_shown(&mut desk, &["agent002 (former)"]);
+    assert!(!desk.screen((160, 45)).contains("Lisa"));
+}

@@ -243,6 +243,7 @@ impl Reader {
         let queues = spec.into_iter().flat_map(|spec| &spec.queues);
         Some(api::ReplayAgent {
             id: id.to_owned(),
+            former: spec.is_none(),
             name: spec.and_then(|_| active.site.agent_name(&span.agent)),
             team: spec
                 .and_then(|spec| spec.team.as_ref())

@@ -70,6 +70,7 @@ impl State {
         let known = self.unreached.values().find(is_known);
         let known = known.map(|row| row.id);
         if let Some(id) = known {
+            let last_call = self.has_level(3).then_some(call.id);
             // Somebody who only claims the number changes nothing about its owner.
             let row = self.unreached.get(&id);
             let is_claim =
@@ -77,7 +78,7 @@ impl State {
             if !is_claim && let Some(row) = self.unreached.get_mut(&id) {
                 row.times = row.times.saturating_add(1);
                 row.waited_ms = row.waited_ms.saturating_add(waited_ms);
-                row.last_at = now;
+                (row.last_at, row.last_call) = (now, last_call);
                 row.customer = customer.or_else(|| row.customer.take());
                 (row.queue, row.from, row.to) = (queue, from, call.to.clone());
             }
@@ -94,6 +95,7 @@ impl State {
                 waited_ms,
                 since: now,
                 last_at: now,
+                last_call: None,
             });
         }
     }

@@ -195,6 +195,7 @@ impl State {
                 continue;
             };
             row.customer = Some(into.clone());
+            let last_call = self.has_level(3).then_some(row.last_call.unwrap_or(row.id));
             let is_same = |other: &&AbandonedCallerRow| {
                 let is_theirs = other.tenant == *tenant && other.client == row.client;
                 is_theirs && other.customer == row.customer
@@ -209,7 +210,7 @@ impl State {
             other.since = other.since.min(row.since);
             if row.last_at > other.last_at {
                 (other.queue, other.from, other.to) = (row.queue, row.from, row.to);
-                other.last_at = row.last_at;
+                (other.last_at, other.last_call) = (row.last_at, last_call);
             }
         }
     }

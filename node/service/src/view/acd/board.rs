@@ -608,6 +608,7 @@ pub fn abandoned_callers(state: &State, by: &BoardViewer<'_>) -> Vec<api::Abando
             waited_ms: row.waited_ms,
             since_at: row.since.rfc3339(),
             last_at: row.last_at.rfc3339(),
+            last_call: row.last_call.map(|id| id.to_string()),
             dial,
             callback: callback.map(|id| id.to_string()),
             no_callback: state.callback_blocker(row).map(str::to_owned),
