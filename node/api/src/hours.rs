@@ -18,6 +18,9 @@ pub struct Hours {
     pub timezone: String,
     /// DIDs that use this schedule.
     pub numbers: Vec<String>,
+    /// True if night mode lasts until it is toggled off, instead of until the next opening.
+    #[serde(default)]
+    pub night_until_toggled: bool,
 }
 
 /// Business hours on one day.

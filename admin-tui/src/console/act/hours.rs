@@ -1,4 +1,4 @@
-//! Night mode: an override of business hours until their next scheduled change.
+//! Night mode: an override of business hours until their next scheduled change, or until it is toggled off.
 
 use std::time::Instant;
 
@@ -9,6 +9,9 @@ use crate::console::app::App;
 use crate::console::keys::Verb;
 use crate::console::target::Target;
 use crate::console::words::english;
+
+/// A day less than the longest override, to allow for clock skew.
+const UNTIL_TOGGLED_S: u64 = 365 * 86_400;
 
 impl App {
     /// Toggles night mode. Hours without a scheduled change ask for a duration.
@@ -22,13 +25,13 @@ impl App {
         }
 
         let change = hours.next_change_at.as_deref().unwrap_or_default();
-        let Some(ms) = self.model.until_ms(change, now) else {
-            return self.plan(if open { Verb::Open } else { Verb::Close }, target);
-        };
-        let text = if open {
-            english("open {hours} until {time}")
-        } else {
-            english("close {hours} until {time}")
+        let (text, for_s) = match self.model.until_ms(change, now) {
+            _ if !open && hours.night_until_toggled => {
+                (english("close {hours} until toggled"), UNTIL_TOGGLED_S)
+            }
+            None => return self.plan(if open { Verb::Open } else { Verb::Close }, target),
+            Some(ms) if open => (english("open {hours} until {time}"), ms.div_ceil(1_000)),
+            Some(ms) => (english("close {hours} until {time}"), ms.div_ceil(1_000)),
         };
         let what = self.translations().format(
             text,
@@ -40,8 +43,14 @@ impl App {
         let action = Action::HoursOverride {
             hours: hours.name.clone(),
             open: Some(open),
-            for_s: Some(ms.div_ceil(1_000)),
+            for_s: Some(for_s),
         };
-        Plan::Now(deed(what, action, Some(follow_site(hours.name.clone()))))
+        let action = deed(what, action, Some(follow_site(hours.name.clone())));
+        // After closing time, whoever asks for night mode hardly means to open.
+        if open {
+            Plan::Sure(action)
+        } else {
+            Plan::Now(action)
+        }
     }
 }

@@ -389,18 +389,25 @@ fn forbidden_actions_are_not_offered() {
 }
 
 #[test]
-fn night_mode_lasts_until_the_next_scheduled_change() {
-    let mut desk = Desk::new();
-    let mut hours = desk.app.model.hours.clone();
-    hours[0].next_change_at = Some(ago(-3_600));
-    desk.answer(TopicResponse::Hours(hours));
-    let effects = desk.keys(":night\nn");
-    let closed = WriteRequest::Command(strowger_api::Action::HoursOverride {
-        hours: "office".to_owned(),
-        open: Some(false),
-        for_s: Some(3_600),
-    });
-    assert!(matches!(&effects[..], [Effect::Do(action)] if action.order == closed));
+fn night_mode_lasts_until_the_next_change_or_toggle() {
+    for (state, is_toggled, keys, for_s) in [
+        ("open", false, "n", 3_600),
+        ("open", true, "n", 365 * 86_400),
+        ("closed", true, "ny", 3_600),
+    ] {
+        let mut desk = Desk::new();
+        let hours = &mut desk.app.model.hours[0];
+        hours.next_change_at = Some(ago(-3_600));
+        (hours.state, hours.night_until_toggled) = (state.to_owned(), is_toggled);
+        let (first, last) = keys.split_at(keys.len() - 1);
+        assert!(desk.keys(&format!(":night\n{first}")).is_empty());
+        let expected = WriteRequest::Command(strowger_api::Action::HoursOverride {
+            hours: "office".to_owned(),
+            open: Some(state == "closed"),
+            for_s: Some(for_s),
+        });
+        assert!(matches!(&desk.keys(last)[..], [Effect::Do(action)] if action.order == expected));
+    }
 }
 
 #[test]

@@ -21,7 +21,7 @@ pub static PHONES: [Column; 5] = [
 pub static HOURS: [Column; 4] = [
     left("HOURS", 12),
     left("STATE", 7),
-    left("NEXT CHANGE", 10),
+    left("NEXT CHANGE", 17),
     left("NUMBERS", 10),
 ];
 
@@ -65,7 +65,6 @@ fn key(phone: &Registration) -> String {
 
 /// Opening hours.
 pub fn hours(look: &ViewContext<'_>) -> Grid {
-    let zone = look.model.zone();
     let rows = look.model.hours.iter().map(|hours| {
         let tone = match (&*hours.state, &hours.overridden_until_at) {
             (_, Some(_)) => Tone::Warn,
@@ -73,7 +72,7 @@ pub fn hours(look: &ViewContext<'_>) -> Grid {
             _ => Tone::Plain,
         };
         let next = hours.next_change_at.as_deref();
-        let next = next.map(|time| text::time_of_day(time, &zone));
+        let next = next.map(|time| look.model.local_time(time));
         let cells = vec![
             text_cell(&hours.name),
             text_cell(look.translate(state(hours))).tone(tone),

@@ -25,6 +25,7 @@ pub fn hours(state: &State, now: TimeMs) -> Vec<api::Hours> {
             overridden_until_at: row.active_override(now).map(|one| one.until.rfc3339()),
             timezone: spec.timezone.clone(),
             numbers: follows.map(|(number, _)| number.clone()).collect(),
+            night_until_toggled: spec.night.is_sticky,
         })
     });
     known.collect()
