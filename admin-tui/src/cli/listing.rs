@@ -36,13 +36,13 @@ pub struct GenericListArgs {
     pub order: ListDisplayArgs,
 }
 
-/// Selects rows by their start time.
-#[derive(Debug, clap::Args)]
+/// Selects rows by time.
+#[derive(Clone, Debug, clap::Args)]
 pub struct TimeRange {
-    /// Earliest start: today, yesterday, 2026-11-22, or 10m for ten minutes ago
+    /// Start time: today, yesterday, 2026-11-22, or 10m for ten minutes ago
     #[arg(long, value_name = "TIME")]
     from: Option<String>,
-    /// Latest start (exclusive)
+    /// End time (exclusive)
     #[arg(long, value_name = "TIME")]
     to: Option<String>,
 }

@@ -9,6 +9,7 @@ mod expiry;
 mod fixture;
 mod gdpr;
 mod operations;
+mod periods;
 mod portal;
 mod replay;
 pub(super) mod requests;

@@ -7,7 +7,7 @@ use super::case_import::{self, CaseImportArgs};
 use super::export::{self, ExportArgs};
 use super::record::history;
 use crate::cli::call::cdr::resolve_time;
-use crate::cli::listing::{ListDisplayArgs, print_or_watch, warn_truncated};
+use crate::cli::listing::{ListDisplayArgs, TimeRange, print_or_watch, warn_truncated};
 use crate::cli::{Session, command_id};
 use crate::error::{Exit, Failure};
 use crate::limits;
@@ -111,8 +111,10 @@ pub enum CaseVerb {
         /// Case ID
         id: String,
         /// Show the case as of this time: 2026-11-22, "2026-11-22 09:00", or 10m for ten minutes ago
-        #[arg(long, value_name = "TIME")]
+        #[arg(long, value_name = "TIME", conflicts_with_all = ["from", "to"])]
         at: Option<String>,
+        #[command(flatten)]
+        period: TimeRange,
     },
     /// Count cases by group, for example by product
     Count(CountArgs),
@@ -275,7 +277,9 @@ pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
             let wish = CaseRequest { version, ..wish() };
             change(&id, &edited(wish, &changes)?)
         }
-        CaseVerb::History { id, at } => history(session, ops::case_history(&id), at),
+        CaseVerb::History { id, at, period } => {
+            history(session, ops::case_history(&id).params(&period.query()), at)
+        }
         CaseVerb::Count(asked) => count(session, asked),
         CaseVerb::Import(asked) => case_import::run(session, &asked),
         CaseVerb::Export { asked, wanted } => export(session, &asked, &wanted),

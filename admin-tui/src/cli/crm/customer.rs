@@ -13,7 +13,7 @@ use super::import::{self, ImportArgs};
 use super::merge::{self, MergeArgs};
 use super::record::{fetch_kind, history};
 use super::segments::{format_profile, print_funnel};
-use crate::cli::listing::{PagedList, print_paged};
+use crate::cli::listing::{PagedList, TimeRange, print_paged};
 use crate::cli::{Session, command_id};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
@@ -115,8 +115,10 @@ pub enum CustomerVerb {
         /// Customer ID
         id: String,
         /// Show the customer as of this time: 2026-11-22, "2026-11-22 09:00", or 10m for ten minutes ago
-        #[arg(long, value_name = "TIME")]
+        #[arg(long, value_name = "TIME", conflicts_with_all = ["from", "to"])]
         at: Option<String>,
+        #[command(flatten)]
+        period: TimeRange,
     },
     /// Merge duplicate customers: numbers, contacts, purchases, cases, campaign tasks and history move to the
     /// second, and the first ID redirects to it
@@ -196,8 +198,12 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
         CustomerVerb::Export(asked) => {
             export::run(session, &fetch_kind(session, CUSTOMER)?, &asked)
         }
-        CustomerVerb::History { id, at } => by_name(session, &id, |id| {
-            history(session, ops::customer_history(id), at.clone())
+        CustomerVerb::History { id, at, period } => by_name(session, &id, |id| {
+            history(
+                session,
+                ops::customer_history(id).params(&period.query()),
+                at.clone(),
+            )
         }),
         CustomerVerb::Data { person, file } => gdpr::export_data(session, person, &file),
         CustomerVerb::Erase {

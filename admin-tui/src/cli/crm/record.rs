@@ -11,7 +11,7 @@ use super::customer::CUSTOMER;
 use super::export::{self, ExportArgs};
 use super::import::{self, ImportArgs};
 use crate::cli::call::cdr::resolve_time;
-use crate::cli::listing::{PagedList, print_paged};
+use crate::cli::listing::{PagedList, TimeRange, print_paged};
 use crate::cli::{Session, command_id};
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
@@ -72,8 +72,10 @@ pub enum RecordVerb {
         /// Record ID
         id: String,
         /// Show the record as of this time: 2026-11-22, "2026-11-22 09:00", or 10m for ten minutes ago
-        #[arg(long, value_name = "TIME")]
+        #[arg(long, value_name = "TIME", conflicts_with_all = ["from", "to"])]
         at: Option<String>,
+        #[command(flatten)]
+        period: TimeRange,
     },
     /// Import records from a file with the columns id, customer, client and the type's fields, by name or title.
     /// Rejected rows are skipped and cause exit code 1
@@ -126,9 +128,16 @@ pub fn run(session: &Session, verb: RecordVerb) -> Result<Exit, Failure> {
             session.client.call(ops::record_delete(&kind, &id))?;
             session.print("done\n")
         }
-        RecordVerb::History { kind, id, at } => {
-            history(session, ops::record_history(&kind, &id), at)
-        }
+        RecordVerb::History {
+            kind,
+            id,
+            at,
+            period,
+        } => history(
+            session,
+            ops::record_history(&kind, &id).params(&period.query()),
+            at,
+        ),
         RecordVerb::Import { kind, asked } => {
             import::run(session, &kind_of_file(session, &kind)?, &asked)
         }

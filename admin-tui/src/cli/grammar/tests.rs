@@ -11,7 +11,7 @@ use crate::cli::help;
 const HISTORICAL: &str = "audit, case count, canary calls, cdr export, cdr list, fax list, interaction list, job list, \
     query, queue log, recording list, report html, report run, review list, review scores, search, shift adherence, \
     shift coverage, shift list, statement export, statement show, stats, target calls, target history, training list, \
-    training report, transcript search";
+    training report, transcript search, case history, customer history, record history, site history, task export, task list";
 
 fn walk(command: &Command, path: &str, visit: &mut impl FnMut(&str, &Command)) {
     for verb in command.get_subcommands() {

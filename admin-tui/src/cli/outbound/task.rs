@@ -13,7 +13,7 @@ use strowger_api::{
 use super::dnc_import;
 use super::lead_import::{self, ImportArgs};
 use crate::cli::Session;
-use crate::cli::listing::{PagedList, print_paged, warn_truncated};
+use crate::cli::listing::{PagedList, TimeRange, print_paged, warn_truncated};
 use crate::cli::table::TableArgs;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
@@ -23,7 +23,7 @@ use crate::{limits, text};
 /// Verbs of tasks.
 #[derive(Debug, Subcommand)]
 pub enum TaskVerb {
-    /// List tasks, newest first
+    /// List tasks, newest first. A period selects those created or dialled in it
     List(TaskFilterArgs),
     /// Dial an agent's next task: ring the agent, then call the customer
     Next {
@@ -88,6 +88,9 @@ pub struct TaskFilterArgs {
     /// Filter by phone number
     #[arg(long, value_name = "NUMBER")]
     pub number: Option<String>,
+    /// When they were created or dialled.
+    #[command(flatten)]
+    pub period: TimeRange,
     /// Maximum rows (default 100; unlimited for exports)
     #[arg(long, value_name = "N")]
     pub limit: Option<usize>,
@@ -329,7 +332,7 @@ fn each(
     most: usize,
     mut take: impl FnMut(Task) -> Result<(), Failure>,
 ) -> Result<bool, Failure> {
-    let (mut after, mut left) = (None, most);
+    let (mut after, mut left, period) = (None, most, wanted.period.query());
     while left > 0 {
         let query = [
             ("campaign", wanted.campaign.clone()),
@@ -339,7 +342,9 @@ fn each(
             ("after", after),
             ("limit", Some(left.min(limits::RECORDS_PAGE).to_string())),
         ];
-        let page = session.client.call(ops::task_list().params(&query))?;
+        let page = session
+            .client
+            .call(ops::task_list().params(&query).params(&period))?;
         left = left.saturating_sub(page.tasks.len());
         page.tasks.into_iter().try_for_each(&mut take)?;
         after = page.next;

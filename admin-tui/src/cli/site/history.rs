@@ -6,6 +6,7 @@ use serde_json::Value;
 use strowger_api::{SiteVersion, ops};
 
 use crate::cli::Session;
+use crate::cli::listing::TimeRange;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text;
@@ -14,7 +15,7 @@ use crate::text;
 #[derive(Debug, clap::Args)]
 pub struct HistoryArgs {
     /// Show this version's diff
-    #[arg(id = "number", value_name = "VERSION")]
+    #[arg(id = "number", value_name = "VERSION", conflicts_with_all = ["from", "to"])]
     version: Option<u64>,
     /// Compare it with this version instead of the preceding one
     #[arg(long, value_name = "VERSION", requires = "number")]
@@ -22,14 +23,17 @@ pub struct HistoryArgs {
     /// List the versions below this one
     #[arg(long, value_name = "VERSION", conflicts_with = "number")]
     before: Option<u64>,
+    #[command(flatten)]
+    period: TimeRange,
 }
 
 pub(super) fn run(session: &Session, args: &HistoryArgs) -> Result<Exit, Failure> {
     if let Some(version) = args.version {
         return show(session, version, args.base);
     }
-    let request =
-        ops::site_history().params(&[("before", args.before.map(|version| version.to_string()))]);
+    let request = ops::site_history()
+        .params(&[("before", args.before.map(|version| version.to_string()))])
+        .params(&args.period.query());
     // Scripts parse the piped table, which has all versions and their hashes.
     if session.output != Output::Table || !io::stdout().is_terminal() {
         return session.list(request, &shape::SITE_VERSION);

@@ -287,6 +287,10 @@ pub struct RecordQuery {
 pub struct VersionQuery {
     /// Only the version current at this time: RFC 3339, or a date or time in the tenant's time zone.
     pub at: Option<String>,
+    /// Only versions written from this time.
+    pub from: Option<String>,
+    /// End time, exclusive.
+    pub to: Option<String>,
 }
 
 /// Customer count filters.

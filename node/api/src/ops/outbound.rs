@@ -127,6 +127,10 @@ pub struct TaskQuery {
     pub customer: Option<String>,
     /// Filter by phone number, in national or international format.
     pub number: Option<String>,
+    /// Only tasks created or dialled from this time: RFC 3339, or a date or time in the tenant's time zone.
+    pub from: Option<String>,
+    /// End time, exclusive.
+    pub to: Option<String>,
     /// Cursor: `next` from the previous page.
     pub after: Option<String>,
     /// Page size, at most 1,000.

@@ -73,6 +73,10 @@ pub struct SiteQuery {
 pub struct SiteHistoryQuery {
     /// Only versions below this one.
     pub before: Option<u64>,
+    /// Only versions applied from this time: RFC 3339, or a date or time in the tenant's time zone.
+    pub from: Option<String>,
+    /// End time, exclusive.
+    pub to: Option<String>,
     /// Maximum number of versions: up to 1,000, or 20 with `diff`.
     pub limit: Option<usize>,
     /// Include each version's changes.

@@ -271,6 +271,16 @@ pub(crate) fn parse_time(text: Option<&str>, zone: &TimeZone) -> Result<Option<T
     text.map(read).transpose()
 }
 
+/// The period of a query's `from` and exclusive `to`, which are unbounded by default.
+pub(crate) fn parse_range(
+    from: Option<&str>,
+    to: Option<&str>,
+    zone: &TimeZone,
+) -> Result<std::ops::Range<TimeMs>, ApiError> {
+    Ok(parse_time(from, zone)?.unwrap_or_default()
+        ..parse_time(to, zone)?.unwrap_or(TimeMs(u64::MAX)))
+}
+
 /// The position that a cursor stands for.
 pub(crate) fn parse_page_cursor(text: Option<&str>) -> Result<Option<u64>, ApiError> {
     let Some(text) = text.filter(|text| !text.is_empty()) else {

@@ -21,6 +21,7 @@ use strowger_core::ids::{CustomerId, KindName, RecordId, TenantId};
 use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
 use strowger_core::state::command::{CrmChange, Reply};
+use strowger_core::time::TimeMs;
 use strowger_platform::fault::code;
 use strowger_platform::masking::Mask;
 use strowger_service::commit::{outcome_unknown, unexpected_reply, wait_stored};
@@ -36,7 +37,7 @@ use strowger_service::{NodeContext, view};
 
 use super::batch_import::{self, BatchPosition, Row, Upload};
 use super::{contact_import, merge};
-use crate::api::call::cdrs::parse_time;
+use crate::api::call::cdrs::{parse_range, parse_time};
 
 pub async fn kinds(reader: Reader) -> Result<Json<Vec<api::Kind>>, ApiError> {
     let site = reader.site()?;
@@ -390,12 +391,21 @@ pub async fn customer_history(
     Path(id): Path<String>,
     Query(past): Query<VersionQuery>,
 ) -> Result<Json<Vec<api::PastVersion>>, ApiError> {
-    let (tenant, _) = tenant_and_site(&context)?;
+    let (tenant, site) = tenant_and_site(&context)?;
+    let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
+    let period = parse_range(past.from.as_deref(), past.to.as_deref(), &zone)?;
     let named = CustomerId::from(id.as_str());
     let own = read_blocking(&context, move |rows| canonical_id(rows, &tenant, named)).await?;
     let (of, is_one) = (HistorySubject::Customer(own.clone()), past.at.is_some());
     let Json(shown) = history(&context, of, format!("customer {id}"), past).await?;
-    merge::with_merged_history(&context, own, (shown, is_one)).await
+    let Json(mut shown) = merge::with_merged_history(&context, own, (shown, is_one)).await?;
+    shown.retain(|one| is_written_in(one, &period));
+    Ok(Json(shown))
+}
+
+fn is_written_in(version: &api::PastVersion, period: &std::ops::Range<TimeMs>) -> bool {
+    strowger_statistics::parse_time(&version.from_at, &TimeZone::UTC)
+        .is_none_or(|at| period.contains(&at))
 }
 
 pub async fn record_history(
@@ -422,7 +432,9 @@ pub(crate) async fn history(
     let Some(oldest) = all.last() else {
         return Err(ApiError::not_found(what));
     };
+    let period = parse_range(past.from.as_deref(), past.to.as_deref(), &zone)?;
     let mut shown = view::crm::history(&all);
+    shown.retain(|one| is_written_in(one, &period));
     if let Some(at) = at {
         let Some(held) = as_of(&all, at) else {
             let why = match oldest.number {

@@ -22,7 +22,7 @@ use strowger_service::reader::{Reader, Unscoped, WritableCall};
 use strowger_service::view;
 
 use super::campaigns::visible_campaign;
-use crate::api::call::cdrs::parse_time;
+use crate::api::call::cdrs::{parse_range, parse_time};
 use crate::api::commands::parse_call_id;
 use crate::limits;
 
@@ -65,12 +65,18 @@ pub async fn list(
         .map(|id| task_named(&id))
         .transpose()?;
     let limit = page_limit(wanted.limit);
+    let period = parse_range(wanted.from.as_deref(), wanted.to.as_deref(), &reader.zone())?;
     let is_meant = move |task: &Task| {
         let is_of = campaign.as_ref().is_none_or(|name| task.campaign == *name);
         let is_in = state
             .as_deref()
             .is_none_or(|word| task.state.as_str() == word);
-        is_of && is_in
+        let mut times = task
+            .attempts
+            .iter()
+            .map(|attempt| attempt.at)
+            .chain([task.made_at]);
+        is_of && is_in && times.any(|at| period.contains(&at))
     };
     let page = reader.blocking(move |reader| reader.tasks(&list, after, limit, is_meant));
     page.await.map(Json)

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::Query;
+use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_api::ops::SiteHistoryQuery;
 use strowger_core::ports::{RowsRead, Table};
@@ -12,6 +13,7 @@ use strowger_core::security::access::AuditRow;
 use strowger_core::security::tenure::NameKind;
 use strowger_core::state::engine::store::site_key;
 use strowger_core::state::{SiteRow, decode_row};
+use strowger_core::time::TimeMs;
 use strowger_service::NodeContext;
 use strowger_service::crm::customers::read_blocking;
 use strowger_service::error::ApiError;
@@ -22,6 +24,7 @@ use strowger_site::edit::changes::{Settings, changes};
 use strowger_site::edit::policy::Editor;
 
 use super::{edits, secret_history, versions};
+use crate::api::call::cdrs::parse_range;
 use crate::limits;
 
 /// Each diff parses a site file.
@@ -48,6 +51,8 @@ pub async fn list(
     let Ok(active) = context.site_row() else {
         return Ok(Json(Vec::new()));
     };
+    let zone = TimeZone::get(&active.site.timezone).unwrap_or(TimeZone::UTC);
+    let period = parse_range(query.from.as_deref(), query.to.as_deref(), &zone)?;
     let newest = query.before.map_or(active.version, |before| {
         before.saturating_sub(1).min(active.version)
     });
@@ -63,13 +68,15 @@ pub async fn list(
         editor: edits::editor(&context)?,
         with_diff,
     };
+    let oldest = history.last_before(period.start).await? + 1;
+    let newest = newest.min(history.last_before(period.end).await?);
     let mut base = None;
     if let Some(number) = query.base.filter(|_| with_diff) {
         let found = history.load(number).await?;
         base = Some(found.ok_or_else(|| ApiError::not_found(format!("site version {number}")))?);
     }
     let (mut list, mut next) = (Vec::new(), history.load(newest).await?);
-    for number in (1..=newest)
+    for number in (oldest..=newest)
         .rev()
         .take(query.limit.unwrap_or(most).min(most))
     {
@@ -87,6 +94,24 @@ pub async fn list(
 }
 
 impl History<'_> {
+    /// Bisects for the last version applied before a time; 0 if there is none.
+    async fn last_before(&self, at: TimeMs) -> Result<u64, ApiError> {
+        let (tenant, mut high) = (self.active.site.tenant.clone(), self.active.version);
+        let mut low = if self.active.applied_at < at { high } else { 0 };
+        read_blocking(self.context, move |rows| {
+            while low < high && at.0 > 0 {
+                let middle = (low + high).div_ceil(2);
+                let row = rows.get(Table::Site, &site_key(&tenant, middle));
+                match row.and_then(|row| decode_row::<SiteRow>(&row)) {
+                    Some(row) if row.applied_at >= at => high = middle - 1,
+                    _ => low = middle,
+                }
+            }
+            low
+        })
+        .await
+    }
+
     async fn load(&self, number: u64) -> Result<Option<Arc<Version>>, ApiError> {
         let key = site_key(&self.active.site.tenant, number);
         let row = read_blocking(self.context, move |rows| {
