@@ -17,6 +17,7 @@
 //! | `town` | customers who call and are called |
 //! | `clerk` | agents at their screens: outcomes and cases |
 //! | `chat` | the same agents in web chat |
+//! | `operations` | users, an outage, a callback and a failed job |
 //! | `screen` | what is printed, and the console |
 
 mod activity;
@@ -30,6 +31,7 @@ mod history;
 mod http;
 mod line;
 mod nodes;
+mod operations;
 mod reviews;
 mod screen;
 mod site;

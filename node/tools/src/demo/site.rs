@@ -50,6 +50,8 @@ const SAMPLE_SOUNDS: [(&str, &[u8]); 11] = [
 ];
 
 const SAMPLE_FAQ: (&str, &[u8]) = ("faq.csv", include_bytes!("../../../demo/faq.csv"));
+/// Signs requests to the demo's own receiver, so it protects nothing.
+const SAMPLE_SECRET: (&str, &[u8]) = ("shop.secret", b"demo-webhook-secret-for-loopback-use-only");
 
 /// A site with the files it names, checked.
 #[derive(Debug)]
@@ -68,7 +70,7 @@ impl DemoSite {
     /// # Errors
     /// `SW02xx` if the built-in sample is wrong.
     pub(super) fn sample() -> Result<Self, OperatorError> {
-        let files = SAMPLE_SOUNDS.iter().chain([&SAMPLE_FAQ]);
+        let files = SAMPLE_SOUNDS.iter().chain([&SAMPLE_FAQ, &SAMPLE_SECRET]);
         let attachments = files.map(|(name, bytes)| ((*name).to_owned(), bytes.to_vec()));
         Self::of("site.toml", SAMPLE.to_owned(), attachments.collect())
     }
@@ -281,7 +283,10 @@ mod tests {
         let text = SAMPLE.replace("\"hello.wav\"", "\"sounds/hi.wav\"");
         let path = dir.path().join("own.toml");
         fs::write(&path, &text).expect("write");
-        for (name, sound) in SAMPLE_SOUNDS[1..].iter().chain([&SAMPLE_FAQ]) {
+        for (name, sound) in SAMPLE_SOUNDS[1..]
+            .iter()
+            .chain([&SAMPLE_FAQ, &SAMPLE_SECRET])
+        {
             fs::write(dir.path().join(name), sound).expect("write");
         }
         let fault = DemoSite::load(&path).expect_err("hi.wav is missing");
@@ -290,7 +295,7 @@ mod tests {
         fs::create_dir(dir.path().join("sounds")).expect("folder");
         fs::write(dir.path().join("sounds/hi.wav"), SAMPLE_SOUNDS[0].1).expect("write");
         let whole = DemoSite::load(&path).expect("whole");
-        assert_eq!(whole.attachments.len(), SAMPLE_SOUNDS.len() + 1);
+        assert_eq!(whole.attachments.len(), SAMPLE_SOUNDS.len() + 2);
     }
 
     #[test]

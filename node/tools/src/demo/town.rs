@@ -22,7 +22,7 @@ use super::traffic::{PATIENCE, RINGING, pick_random, random_duration};
 
 /// The trunk of the sample site, and the address of its far end.
 const TRUNK: &str = "town";
-const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 121));
+pub(super) const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 121));
 /// People who call at the same time.
 const CALLERS: u16 = 5;
 /// People who are called at the same time. Everybody else is busy.
@@ -36,6 +36,8 @@ const PAUSE: Range<u64> = 10_000..50_000;
 
 /// The sample site's number for voicemail.
 const VOICEMAIL: &str = "4099";
+/// Abandons a call and is then always busy, so that a callback stays pending.
+pub(super) const BUSY_CALLER: &str = "+493023125252";
 
 /// The people of a town.
 #[derive(Debug)]
@@ -114,13 +116,17 @@ impl SimulatedPstn {
         }
     }
 
-    /// Gives the supervisor's voicemail and abandoned lists an entry each.
+    /// Gives the supervisor's voicemail and abandoned lists their first entries.
     async fn leave_voicemail_and_abandon(self: Arc<Self>, phone: Phone) {
         sleep(FIRST_CALL).await;
-        let abandon = self.queues.first().map(|queue| (queue.as_str(), 500));
-        for (index, (to, ms)) in [(VOICEMAIL, 20_000)].into_iter().chain(abandon).enumerate() {
-            if let Ok(mut line) =
-                Line::from_phone(&phone, self.spec(format!("+49302312525{index}"))).await
+        let queue = self.queues.first().map_or("", String::as_str);
+        for (from, to, ms) in [
+            ("+493023125250", VOICEMAIL, 20_000),
+            ("+493023125251", queue, 500),
+            (BUSY_CALLER, queue, 500),
+        ] {
+            if !to.is_empty()
+                && let Ok(mut line) = Line::from_phone(&phone, self.spec(from.to_owned())).await
             {
                 line.dial(to, Duration::from_millis(ms)).await;
             }
@@ -130,6 +136,9 @@ impl SimulatedPstn {
     /// Somebody is called.
     async fn pick_up(self: Arc<Self>, phone: Phone, invite: IncomingInvite) {
         let number = invite.request().uri.user_text();
+        if number.as_deref() == Some(BUSY_CALLER) {
+            return reject_busy(invite);
+        }
         let number = number.filter(|number| self.numbers.contains(number));
         let Some(number) = number else {
             // Emergency numbers are among them: nobody here could help.

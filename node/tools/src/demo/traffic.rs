@@ -76,6 +76,7 @@ impl Traffic {
         apis: Vec<DemoClient>,
     ) -> Self {
         let urls = apis.iter().map(DemoClient::url).collect();
+        let sample_api = apis.first().filter(|_| site.is_sample()).cloned();
         let company = Arc::new(Company::generate());
         let town = SimulatedPstn::for_site(site, &company, servers);
         let clerk = town.as_ref().map(|_| DemoDesk::new(apis, company));
@@ -91,7 +92,8 @@ impl Traffic {
             });
             lines.spawn(super::chat::run(clerk.clone(), agents.collect()));
         }
-        if site.is_sample() {
+        if let Some(api) = sample_api {
+            lines.spawn(super::operations::run(api));
             lines.spawn(super::visitor::run(urls));
         }
         for (at, (extension, role)) in cast.into_iter().enumerate() {
