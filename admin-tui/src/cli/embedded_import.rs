@@ -2,11 +2,11 @@
 //! anything printed would corrupt the screen.
 
 use std::cell::RefCell;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use serde_json::Value;
-use strowger_table::Table;
+use strowger_table::{Error, Source, Table};
 
 use super::{Session, crm, outbound};
 use crate::client::Client;
@@ -41,7 +41,12 @@ pub struct ImportRun {
     pub arguments: Vec<String>,
     /// Stops it before the next batch.
     pub cancel: CancelFlag,
+    /// The hash of the previewed file.
+    pub digest: FileDigest,
 }
+
+/// Set by the preview, and checked by the import.
+pub type FileDigest = Arc<OnceLock<blake3::Hash>>;
 
 /// A cancellation request, shared with the importing thread.
 #[derive(Clone, Debug, Default)]
@@ -92,6 +97,7 @@ pub enum ImportEvent {
 struct Observer {
     on_event: Box<dyn Fn(ImportEvent)>,
     cancel: CancelFlag,
+    digest: FileDigest,
 }
 
 thread_local! {
@@ -111,6 +117,7 @@ pub fn run(
     OBSERVER.set(Some(Observer {
         on_event: Box::new(on_event),
         cancel: import.cancel,
+        digest: import.digest,
     }));
     let result = match import.kind {
         ImportKind::Leads => {
@@ -190,4 +197,48 @@ pub(super) fn check_cancelled() -> Result<(), Failure> {
         ));
     }
     Ok(())
+}
+
+/// Refuses a file that differs from the previewed one.
+pub(super) fn check_unchanged(source: Source) -> Result<Source, Error> {
+    if let Some(digest) =
+        OBSERVER.with_borrow(|observer| observer.as_ref().map(|one| Arc::clone(&one.digest)))
+    {
+        let hash = blake3::Hasher::new()
+            .update_reader(source.reader())?
+            .finalize();
+        if *digest.get_or_init(|| hash) != hash {
+            return Err(Error::new(
+                "the file has changed since its preview",
+                "press Enter to preview it again",
+            ));
+        }
+    }
+    Ok(source)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::table::TableArgs;
+
+    #[test]
+    fn a_file_that_changed_after_its_preview_is_refused() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let table = TableArgs {
+            file: folder.path().join("leads.csv"),
+            ..TableArgs::default()
+        };
+        OBSERVER.set(Some(Observer {
+            on_event: Box::new(drop),
+            cancel: CancelFlag::default(),
+            digest: FileDigest::default(),
+        }));
+        let accepted = ["number\n1", "number\n2", "number\n1"].map(|text| {
+            std::fs::write(&table.file, text).expect("written");
+            table.source().is_ok()
+        });
+        OBSERVER.set(None);
+        assert_eq!(accepted, [true, false, true]);
+    }
 }

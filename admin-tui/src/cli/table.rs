@@ -101,7 +101,9 @@ impl TableArgs {
 
     /// Opens the file.
     pub fn source(&self) -> Result<Source, Failure> {
-        Source::open(&self.file).map_err(|error| self.failure(error))
+        Source::open(&self.file)
+            .and_then(embedded_import::check_unchanged)
+            .map_err(|error| self.failure(error))
     }
 
     /// Opens and scans the table.

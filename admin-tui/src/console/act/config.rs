@@ -302,7 +302,7 @@ impl App {
                 vec![Effect::Form(Job::Save(site, form))]
             }
             Purpose::Operation(invocation) => self.submit_operation(&invocation, form),
-            Purpose::Import(kind) => self.start_import(kind, *form, true),
+            Purpose::Import(kind) => self.start_import(kind, *form, None),
         }
     }
 

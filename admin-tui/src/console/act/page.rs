@@ -3,7 +3,7 @@
 use crossterm::event::KeyCode;
 
 use super::Plan;
-use crate::cli::embedded_import::ImportKind;
+use crate::cli::embedded_import::{FileDigest, ImportKind};
 use crate::console::app::{App, Effect, Mode, Notice};
 use crate::console::form::Form;
 use crate::console::form::job::{Job, Outcome};
@@ -67,7 +67,7 @@ impl App {
         &mut self,
         kind: ImportKind,
         mut form: Form,
-        is_dry_run: bool,
+        previewed: Option<FileDigest>,
     ) -> Vec<Effect> {
         // A pipe or terminal could not be read twice.
         if !import::path(&form).is_file() {
@@ -78,7 +78,7 @@ impl App {
             self.mode = Mode::Form(Box::new(form));
             return Vec::new();
         }
-        let page = ImportPage::new(kind, form, is_dry_run);
+        let page = ImportPage::new(kind, form, previewed);
         let job = Job::Import(page.run.clone());
         (self.mode, self.help_scroll) = (Mode::Page(Page::Import(Box::new(page))), 0);
         vec![Effect::Form(job)]
@@ -132,11 +132,11 @@ impl App {
                 }
             }
             (_, Page::Import(import)) => {
-                let (kind, form) = (import.run.kind, import.form.clone());
+                let (run, form) = (import.run.clone(), import.form.clone());
                 match import.ended {
                     None => import.run.cancel.set(),
                     Some(_) if code == KeyCode::Char('y') => {
-                        return self.start_import(kind, form, false);
+                        return self.start_import(run.kind, form, Some(run.digest));
                     }
                     Some(Ok(())) if !import.is_dry_run => self.mode = Mode::Browse,
                     Some(_) => self.mode = Mode::Form(Box::new(form)),
@@ -172,13 +172,13 @@ impl App {
             (Ok(Outcome::Imported(Err(failure))), Page::Import(import)) => {
                 let why = (!import.run.cancel.is_set())
                     .then(|| error::format_problem_short(&failure.problem()));
-                if import.is_dry_run {
+                if import.has_sent_rows() {
+                    import.ended = Some(Err(why.unwrap_or_default()));
+                } else {
                     self.mode = Mode::Form(Box::new(Form {
                         error: why,
                         ..import.form.clone()
                     }));
-                } else {
-                    import.ended = Some(Err(why.unwrap_or_default()));
                 }
             }
             // The outcome of an earlier job.

@@ -5,7 +5,9 @@ use std::path::PathBuf;
 use serde_json::Value;
 
 use super::{ESC, PageKey, YES};
-use crate::cli::embedded_import::{CancelFlag, ColumnPreview, ImportEvent, ImportKind, ImportRun};
+use crate::cli::embedded_import::{
+    CancelFlag, ColumnPreview, FileDigest, ImportEvent, ImportKind, ImportRun,
+};
 use crate::cli::setting_text;
 use crate::console::form::{Field, FieldKind, Form, Purpose};
 use crate::console::grid::Tone;
@@ -148,13 +150,15 @@ pub struct ImportPage {
 }
 
 impl ImportPage {
-    /// A run that is about to start.
-    pub fn new(kind: ImportKind, form: Form, is_dry_run: bool) -> Self {
+    /// A run that is about to start: the import of a previewed file, or else the preview.
+    pub fn new(kind: ImportKind, form: Form, previewed: Option<FileDigest>) -> Self {
+        let is_dry_run = previewed.is_none();
         Self {
             run: ImportRun {
                 kind,
                 arguments: arguments(&form, is_dry_run),
                 cancel: CancelFlag::default(),
+                digest: previewed.unwrap_or_default(),
             },
             form,
             is_dry_run,
@@ -200,6 +204,11 @@ impl ImportPage {
         }
     }
 
+    /// True if rows may have been stored.
+    pub fn has_sent_rows(&self) -> bool {
+        !self.is_dry_run && !self.columns.is_empty()
+    }
+
     /// True once the preview is complete.
     pub fn is_confirmable(&self) -> bool {
         self.is_dry_run && self.ended == Some(Ok(()))
@@ -221,6 +230,12 @@ impl ImportPage {
             (None, _) if self.run.cancel.is_set() => (english("Stopping…"), Tone::Warn),
             (None, true) => (english("Validating…"), Tone::Warn),
             (None, false) => (english("Importing…"), Tone::Warn),
+            (Some(Ok(())), true) if self.run.kind == ImportKind::Leads => (
+                english(
+                    "Preview: duplicates and finished leads count as valid. Press y to import.",
+                ),
+                Tone::Warn,
+            ),
             (Some(Ok(())), true) => (
                 english("Preview: nothing is stored yet. Press y to import."),
                 Tone::Warn,
