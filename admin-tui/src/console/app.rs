@@ -537,9 +537,9 @@ impl App {
                 _ => Vec::new(),
             },
             Mode::Bulk(_) => self.bulk_key(code, now),
-            Mode::Help => self.help_key(code),
+            Mode::Help => self.help_key(code, now),
             Mode::Form(_) | Mode::Credentials(_) => self.form_key(code),
-            Mode::Page(_) => self.page_key(code),
+            Mode::Page(_) => self.page_key(code, now),
             Mode::Link(_) => self.link_key(code),
             Mode::Browse => {
                 let kind = self.intended_target(now).map(|target| target.kind);
@@ -594,7 +594,7 @@ impl App {
     }
 
     /// Keys in the help move it and leave the list behind it alone.
-    fn help_key(&mut self, code: KeyCode) -> Vec<Effect> {
+    fn help_key(&mut self, code: KeyCode, now: Instant) -> Vec<Effect> {
         match find_binding(code, None).map(|binding| binding.act) {
             Some(ConsoleKeyAction::Go(step)) => {
                 let places = self.drawn.help_last + 1;
@@ -602,7 +602,9 @@ impl App {
             }
             Some(ConsoleKeyAction::Language) => self.languages.cycle(),
             Some(ConsoleKeyAction::Quit) => return vec![Effect::Quit],
-            Some(ConsoleKeyAction::Show(view)) => self.show_view(view),
+            Some(act @ (ConsoleKeyAction::Show(_) | ConsoleKeyAction::Command)) => {
+                return self.dispatch(act, now);
+            }
             Some(ConsoleKeyAction::Back | ConsoleKeyAction::Help) => self.mode = Mode::Browse,
             _ => {}
         }

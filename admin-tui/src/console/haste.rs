@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use crossterm::event::KeyCode;
 
 use super::app::{App, Mode, Notice};
-use super::keys::find_binding;
+use super::keys::{ConsoleKeyAction, find_binding};
 use super::target::Target;
 
 /// People need so long to see that another row is selected than before.
@@ -49,7 +49,7 @@ impl App {
             self.haste.typed_at = None;
             return false;
         };
-        let is_key = match self.mode {
+        let is_key = match &self.mode {
             Mode::Browse => {
                 find_binding(code, self.intended_target(now).map(|target| target.kind)).is_some()
             }
@@ -57,12 +57,20 @@ impl App {
             Mode::Confirm(_) | Mode::Bulk(_) if "nN".contains(letter) => return false,
             Mode::Confirm(_) => "yY".contains(letter),
             Mode::Bulk(_) => "yYujkgG".contains(letter),
+            Mode::Page(page) => {
+                use ConsoleKeyAction::{Command, Go, Language, Quit, Show};
+                let act = find_binding(code, None).map(|binding| binding.act);
+                matches!(act, Some(Command | Go(_) | Language | Quit | Show(_)))
+                    || page
+                        .keys(self.is_read_only)
+                        .iter()
+                        .any(|((_, key), _)| *key == code)
+            }
             Mode::Filter
             | Mode::Help
             | Mode::Ask(_)
             | Mode::Link(_)
             | Mode::Form(_)
-            | Mode::Page(_)
             | Mode::Credentials(_) => return false,
         };
         let is_soon = |at: Instant| now.saturating_duration_since(at) < TYPING;

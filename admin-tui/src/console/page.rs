@@ -5,7 +5,7 @@ pub mod import;
 
 use crossterm::event::KeyCode;
 
-use self::history::HistoryPage;
+use self::history::{HistoryPage, HistoryPhase};
 use self::import::ImportPage;
 
 /// A key's name and code, and the English word for what it does.
@@ -24,6 +24,14 @@ pub enum Page {
 }
 
 impl Page {
+    /// True while a job runs whose result the page must show.
+    pub fn is_busy(&self) -> bool {
+        match self {
+            Self::History(page) => page.phase == HistoryPhase::RollingBack,
+            Self::Import(page) => page.ended.is_none(),
+        }
+    }
+
     /// The keys for the key bar.
     pub fn keys(&self, is_read_only: bool) -> Vec<PageKey> {
         match self {

@@ -1,5 +1,7 @@
 //! Keys and job outcomes of the configuration history and of imports.
 
+use std::time::Instant;
+
 use crossterm::event::KeyCode;
 
 use super::Plan;
@@ -85,7 +87,7 @@ impl App {
     }
 
     /// Handles a key on a page.
-    pub(in crate::console) fn page_key(&mut self, code: KeyCode) -> Vec<Effect> {
+    pub(in crate::console) fn page_key(&mut self, code: KeyCode, now: Instant) -> Vec<Effect> {
         let Mode::Page(page) = &mut self.mode else {
             return Vec::new();
         };
@@ -113,6 +115,9 @@ impl App {
                 if history.phase == HistoryPhase::Versions =>
             {
                 self.show_view(view)
+            }
+            (Some(ConsoleKeyAction::Command), page) if !page.is_busy() => {
+                return self.dispatch(ConsoleKeyAction::Command, now);
             }
             _ if !is_offered => {}
             (_, Page::History(history)) => {

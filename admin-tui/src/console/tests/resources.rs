@@ -421,3 +421,22 @@ fn a_user_is_edited_or_removed_only_in_the_version_shown() {
         json!({ "queues": ["main"], "version": 7 })
     );
 }
+
+#[test]
+fn text_typed_on_the_configuration_history_rolls_nothing_back() {
+    use crate::console::form::job::Outcome;
+    for (keys, requests, view) in [
+        (":call history\n", 0, View::History),
+        ("/carry", 0, View::Now),
+        ("r", 1, View::Now),
+    ] {
+        let mut desk = Desk::new();
+        let versions = [2, 1].map(|version| made(json!({ "version": version, "current": version == 2, "applied_at": AT, "hash": "" })));
+        desk.send(Msg::Form(Box::new(Ok(Outcome::History(versions.into())))));
+        assert_eq!(
+            (desk.keys(keys).len(), desk.app.view),
+            (requests, view),
+            "{keys}"
+        );
+    }
+}
