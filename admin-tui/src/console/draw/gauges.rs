@@ -11,23 +11,27 @@ const NODE_WIDTH: u16 = 9;
 const NAME_WIDTH: usize = 11;
 /// The readings of the left and the right column.
 const READING_WIDTHS: [usize; 2] = [16, 10];
+const BAR_WIDTH_MIN: usize = 8;
 
 /// Draws as many gauges as fit for all nodes.
 pub fn node_gauges(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
     let (theme, nodes) = (canvas.theme, &look.model.nodes);
-    let lines = (usize::from(area.height) / nodes.len().max(1)).min(5);
+    let lines = (usize::from(area.height) / nodes.len().max(1)).min(8);
     if lines == 0 {
         return;
     }
     let texts = usize::from(NODE_WIDTH) + 2 * NAME_WIDTH + READING_WIDTHS.iter().sum::<usize>();
     let (columns, width) = match usize::from(area.width).checked_sub(texts) {
-        Some(spare) => (2, spare / 2),
-        None => (
+        Some(spare) if spare / 2 >= BAR_WIDTH_MIN => (2, spare / 2),
+        // Too few lines for one column: more readings are worth more than bars.
+        Some(_) if lines < 3 => (2, 0),
+        _ => (
             1,
             usize::from(area.width.saturating_sub(NODE_WIDTH))
                 .saturating_sub(NAME_WIDTH + READING_WIDTHS[0]),
         ),
     };
+    let lines = if columns == 2 { lines.min(5) } else { lines };
     for (top, node) in (0..area.height).step_by(lines).zip(nodes) {
         canvas.put(area, (1, top), &text::sanitise(&node.id), theme.strong());
         for (y, pair) in (top..).zip(gauges(look, node).chunks(columns).take(lines)) {

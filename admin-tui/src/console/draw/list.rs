@@ -9,6 +9,7 @@ use crate::console::app::App;
 use crate::console::grid::{Grid, Tone};
 use crate::console::model::Topic;
 use crate::console::mouse::ClickAction;
+use crate::console::resource::listing::Listing;
 use crate::console::view::{Pane, View};
 use crate::console::views::{self, Line, LineStyle};
 use crate::render::Align;
@@ -101,7 +102,12 @@ pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Pane,
     if (below > 0 || has_more) && usize::from(area.height) > height + usize::from(top) {
         let plus = if grid.has_more { "+" } else { "" };
         let below = format!("{below}{plus}");
-        let more = if below == "0+" && app.listing().is_some() {
+        let more = if app.listing().is_some_and(Listing::is_capped) {
+            app.translations().format(
+                "only the first {n} rows are loaded: press & to narrow the query",
+                &[("n", &grid.total.to_string())],
+            )
+        } else if below == "0+" && app.listing().is_some() {
             app.translations()
                 .translate("more rows available: press & to narrow the query")
                 .to_owned()

@@ -11,6 +11,7 @@ use super::schema::{Location, Property, Schema};
 use super::{Arguments, labels, plain_text};
 use crate::console::form::{self, FieldKind};
 use crate::console::grid::{Column, left, priority_column, right};
+use crate::console::words::Translations;
 
 /// Columns of a list without a [`Hint::Fields`].
 const DEFAULT_COLUMNS: usize = 8;
@@ -204,7 +205,9 @@ fn table(operation: &Operation, response: &Schema) -> Option<Table> {
     );
     let columns = fields.iter().enumerate().map(|(index, field)| {
         // The catalogue is built once.
-        let head: &'static str = labels::english(field).to_uppercase().leak();
+        let head: &'static str = labels::among(field, fields.iter(), &Translations::default())
+            .to_uppercase()
+            .leak();
         match kind(field) {
             Some(FieldKind::Integer | FieldKind::Number) => right(head, 4),
             Some(FieldKind::Bool) => left(head, 3),

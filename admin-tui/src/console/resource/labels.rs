@@ -17,6 +17,16 @@ pub fn field(name: &str, words: &Translations) -> String {
     translated(&english(name), words)
 }
 
+/// The same among the fields of its row, where `why` and `reason` may meet.
+pub fn among<'n>(
+    name: &str,
+    mut fields: impl Iterator<Item = &'n String>,
+    words: &Translations,
+) -> String {
+    let is_cause = name == "why" && fields.any(|field| field == "reason");
+    field(if is_cause { "cause" } else { name }, words)
+}
+
 /// An input's translated label.
 pub fn input(input: &Property, words: &Translations) -> String {
     let label = match input.name.as_str() {

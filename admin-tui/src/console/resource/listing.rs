@@ -106,11 +106,23 @@ impl Listing {
             .is_some_and(|page| page.next.is_some() || page.is_truncated)
     }
 
+    /// True if no more rows will be loaded, although the node may have some.
+    pub fn is_capped(&self) -> bool {
+        self.pages.last().is_some_and(|page| {
+            page.is_truncated || page.next.is_some() && self.pages.len() >= PAGES_MAX
+        })
+    }
+
+    /// True if rows arrive page by page, so that their order must stay.
+    pub fn is_paged(&self) -> bool {
+        paging(self.entry).1.is_some()
+    }
+
     /// Paged lists are history or large tables, which are expensive to poll.
     pub fn freshness(&self) -> Freshness {
         if self.pages.len() > 1 {
             Freshness::Seldom
-        } else if paging(self.entry).1.is_some() {
+        } else if self.is_paged() {
             Freshness::News
         } else {
             Freshness::Rare
@@ -165,7 +177,7 @@ impl Listing {
             .arguments
             .get("limit")
             .and_then(|limit| plain_text(limit).parse().ok());
-        chosen.unwrap_or(if paging(self.entry).1.is_some() {
+        chosen.unwrap_or(if self.is_paged() {
             PAGE_ROWS
         } else {
             UNPAGED_ROWS

@@ -44,6 +44,7 @@ fn gauges_and_charts_fill_a_large_window() {
             "42% load 1.5",
             "1.2%",
             "4.2 ms",
+            "■■■■■■■■",
             "3.0/4.0 GiB",
             "unknown",
             "30 min ago",

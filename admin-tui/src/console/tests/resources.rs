@@ -440,3 +440,57 @@ fn text_typed_on_the_configuration_history_rolls_nothing_back() {
         );
     }
 }
+
+#[test]
+fn no_list_repeats_a_heading() {
+    let (mut desk, mut repeated) = (Desk::new(), Vec::new());
+    for list in catalogue::lists() {
+        open_sample(&mut desk, list);
+        for _ in ["en", "zh"] {
+            let heads = desk.app.grid(desk.app.focus(), desk.now).heads.clone();
+            if BTreeSet::from_iter(&heads).len() < heads.len() {
+                repeated.push((list, heads));
+            }
+            desk.keys("L");
+        }
+    }
+    assert!(repeated.is_empty(), "{repeated:?}");
+}
+
+#[test]
+fn a_list_says_where_it_stops() {
+    let page = |n: u32| json!({ "tasks": [{ "id": format!("t{n}") }], "next": format!("t{n}") });
+    let mut desk = Desk::with_list("tasks", page(0));
+    desk.keys("s");
+    for n in 1..100 {
+        assert!(!desk.app.listing().expect("a list").is_capped());
+        desk.serve(page(n));
+    }
+    desk.assert_text("only the first 100 rows are loaded");
+}
+
+#[test]
+fn faulty_rows_come_first() {
+    for (list, rows, first) in [
+        (
+            "actors",
+            json!([{ "kind": "queue", "id": "a", "restarts": 0 }, { "kind": "queue", "id": "b", "restarts": 1 }]),
+            "queue b",
+        ),
+        (
+            "reports",
+            json!([{ "name": "daily" }, { "name": "weekly" }]),
+            "weekly",
+        ),
+    ] {
+        let mut desk = Desk::with_list(list, rows);
+        let mut board = board(0);
+        board.alarms = vec![made(alarm(
+            "SW0674",
+            "weekly",
+            "cannot write report weekly",
+        ))];
+        desk.answer(TopicResponse::Board(Box::new(board)));
+        assert_eq!(desk.app.selected(desk.now).expect("a row").id, first);
+    }
+}

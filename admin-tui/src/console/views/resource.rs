@@ -31,16 +31,28 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
             .entry
             .alarm()
             .is_some_and(|code| talks::alarm(look, code, id).is_some());
-        let has_failed = matches!(item["state"].as_str(), Some("failed" | "unknown"));
+        let has_failed = matches!(item["state"].as_str(), Some("failed" | "unknown"))
+            || item["restarts"].as_u64() > Some(0);
         row(TargetKind::Resource, id, cells.collect())
             .with_alias(Some(id))
             .urgent(has_alarm || has_failed)
     });
-    let mut grid = Grid::new(&table.columns, rows.collect(), look.words);
+    let mut rows: Vec<_> = rows.collect();
+    if !listing.is_paged() {
+        rows.sort_by_key(|row| !row.is_urgent);
+    }
+    let mut grid = Grid::new(&table.columns, rows, look.words);
     grid.heads = table
         .fields
         .iter()
-        .map(|name| labels::field(name, look.words).to_uppercase())
+        .map(|name| {
+            labels::among(
+                name,
+                table.properties.iter().map(|one| &one.name),
+                look.words,
+            )
+            .to_uppercase()
+        })
         .collect();
     grid.truncated(listing.has_more())
 }
@@ -161,6 +173,7 @@ fn describe(look: &ViewContext<'_>, value: &Value, order: &[&String], lines: &mu
     match value {
         _ if lines.len() >= LINES_MAX => {}
         Value::Object(fields) => {
+            let names = fields.keys().collect::<Vec<_>>();
             let mut fields: Vec<_> = fields
                 .iter()
                 .filter(|(name, _)| *name != "cursor")
@@ -179,7 +192,8 @@ fn describe(look: &ViewContext<'_>, value: &Value, order: &[&String], lines: &mu
                     lines.push(heading(&labels::field(name, look.words)));
                     describe(look, value, &[], lines);
                 } else {
-                    lines.extend(field_lines(look, name, value));
+                    let label = labels::among(name, names.iter().copied(), look.words);
+                    lines.extend(field_lines(look, name, &label, value));
                 }
             }
         }
@@ -199,11 +213,8 @@ fn describe(look: &ViewContext<'_>, value: &Value, order: &[&String], lines: &mu
     }
 }
 
-fn field_lines(look: &ViewContext<'_>, name: &str, value: &Value) -> Vec<Line> {
-    let (label, cell) = (
-        text_cell(&labels::field(name, look.words)).text,
-        value_cell(look, name, value),
-    );
+fn field_lines(look: &ViewContext<'_>, name: &str, label: &str, value: &Value) -> Vec<Line> {
+    let (label, cell) = (text_cell(label).text, value_cell(look, name, value));
     if let Some((kind, id)) = rows::linked_kind(name).zip(value.as_str()) {
         return vec![field(&label, cell).of(kind, id)];
     }
