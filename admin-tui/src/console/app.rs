@@ -727,7 +727,10 @@ impl App {
         if self.view != View::Now || !self.opened.is_empty() {
             let all = View::ALL.len();
             let step = if by > 0 { 1 } else { all - 1 };
-            return self.show_view(self.view.cycle(step));
+            let next = (1..all)
+                .map(|count| self.view.cycle(count * step))
+                .find(|view| self.permits_view(*view));
+            return self.show_view(next.unwrap_or(View::Now));
         }
         let parts = &self.drawn.parts;
         let place = parts.iter().position(|part| *part == self.focus());

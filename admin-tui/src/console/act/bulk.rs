@@ -240,6 +240,19 @@ impl App {
         match (run.phase, code) {
             (Phase::Preview, KeyCode::Char('y' | 'Y')) => {
                 run.phase = Phase::Running;
+                // An agent ID may have been reused since the preview.
+                let is_renamed = |(target, name): &(Target, String)| {
+                    target.kind == TargetKind::Agent && *name != target_name(&self.model, target)
+                };
+                let why = self
+                    .languages
+                    .current()
+                    .translate("an agent has changed since the preview");
+                for step in &mut run.steps {
+                    if step.action.is_some() && step.rows.iter().any(is_renamed) {
+                        step.state = StepState::Failed(why.to_owned());
+                    }
+                }
                 return self.advance_bulk();
             }
             (Phase::Preview, KeyCode::Char('n' | 'N') | KeyCode::Esc)

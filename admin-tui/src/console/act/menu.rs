@@ -9,6 +9,7 @@ use super::{Plan, item};
 use crate::console::app::{App, Effect};
 use crate::console::ask::{InputPrompt, PromptChoice, PromptPurpose};
 use crate::console::keys::{BINDINGS, Binding, ConsoleKeyAction, Verb};
+use crate::console::model::Topic;
 use crate::console::need;
 use crate::console::past::PastKey;
 use crate::console::resource::catalogue::{self, Entry};
@@ -39,6 +40,7 @@ impl App {
         kind: Option<TargetKind>,
     ) -> bool {
         let operation = match (act, kind) {
+            (ConsoleKeyAction::Show(view), _) => return self.permits_view(view),
             (ConsoleKeyAction::Do(Verb::Edit), Some(kind))
                 if section_of(kind).is_some_and(|section| !self.may_configure(section, false)) =>
             {
@@ -79,6 +81,19 @@ impl App {
         operation.is_some_and(|operation| self.model.permissions.allows(operation))
     }
 
+    /// True if the user may read what a view shows.
+    pub(in crate::console) fn permits_view(&self, view: View) -> bool {
+        let operation = match view {
+            View::Causes => Some(ops::case_count::OPERATION),
+            View::Steps => Some(ops::customer_steps::OPERATION),
+            View::Adherence => Some(ops::shift_adherence::OPERATION),
+            View::Staffing => Some(ops::shift_coverage::OPERATION),
+            _ if view.topic() == Topic::Board => None,
+            _ => catalogue::list(view.title()).map(|list| list.operation),
+        };
+        operation.is_none_or(|operation| self.model.permissions.allows(operation))
+    }
+
     fn offered(&self) -> impl Iterator<Item = &'static Entry> {
         catalogue::all().filter(|entry| {
             self.model.permissions.allows(entry.operation)
@@ -90,12 +105,10 @@ impl App {
     pub(super) fn palette(&self, now: Instant) -> InputPrompt {
         let (words, target) = (self.translations(), self.intended_target(now));
         let mut items = Vec::new();
-        for view in View::ALL {
-            if catalogue::list(view.title())
-                .is_some_and(|list| !self.model.permissions.allows(list.operation))
-            {
-                continue;
-            }
+        for view in View::ALL
+            .into_iter()
+            .filter(|view| self.permits_view(*view))
+        {
             let act = ConsoleKeyAction::Show(view);
             let key = BINDINGS
                 .iter()

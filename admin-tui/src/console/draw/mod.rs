@@ -348,6 +348,7 @@ fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     }
     let tabs: Vec<(View, String)> = View::ALL
         .into_iter()
+        .filter(|view| *view == app.view || app.permits_view(*view))
         .map(|view| {
             let mut keys = BINDINGS
                 .iter()

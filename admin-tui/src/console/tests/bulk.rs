@@ -149,3 +149,16 @@ fn detail_pane_follows_the_selection_on_wide_terminals() {
     desk.keys("|");
     assert!(!desk.screen((160, 45)).contains('│'));
 }
+
+#[test]
+fn a_move_spares_the_next_holder_of_an_agent_id() {
+    let mut desk = floor();
+    desk.keys("3vsales\n");
+    let successor = Agent {
+        id: "a1".to_owned(),
+        ..agent("000", "Stranger", "ready", None)
+    };
+    desk.answer(TopicResponse::Agents(vec![successor]));
+    assert_eq!(sent(desk.keys("y")), None);
+    assert_shows(&mut desk, "1 failed");
+}

@@ -494,3 +494,13 @@ fn faulty_rows_come_first() {
         assert_eq!(desk.app.selected(desk.now).expect("a row").id, first);
     }
 }
+
+#[test]
+fn forbidden_views_have_no_tab() {
+    let mut desk = Desk::new();
+    desk.answer(TopicResponse::Permissions(Permissions::of_role("reader")));
+    desk.keys("90");
+    desk.assert_text("not permitted");
+    desk.keys("\t");
+    assert!(!desk.screen((160, 45)).contains("Voicemail"));
+}
