@@ -364,11 +364,12 @@ type Danger = (
     Reverse<u64>,
     Reverse<u64>,
     Reverse<bool>,
+    Reverse<bool>,
     String,
 );
 
 /// The place of a queue: a breach or no available agent, then the longest wait against the target, then the number
-/// of those who wait. `waits_ms` is the longest wait.
+/// of those who wait, then a missed goal, then recent traffic. `waits_ms` is the longest wait.
 fn danger(queue: &api::BoardQueue, waits_ms: u64) -> Danger {
     let target_ms = queue.sl_target_ms.unwrap_or(0).max(1_000);
     // Quarters of the target, so that queues that are much the same do not change places all the time.
@@ -378,6 +379,12 @@ fn danger(queue: &api::BoardQueue, waits_ms: u64) -> Danger {
         Reverse(lateness),
         Reverse(queue.all_waiting()),
         Reverse(is_below_goal(queue)),
+        Reverse(
+            queue
+                .half_hour
+                .as_ref()
+                .is_some_and(|recent| recent.offered > 0),
+        ),
         queue.name.clone(),
     )
 }
@@ -636,11 +643,13 @@ mod tests {
             sl_goal_permille: Some(800),
             half_hour: Some(api::BoardService {
                 sl_permille: Some(if name == "main" { 500 } else { 900 }),
+                offered: u64::from(name != "idle"),
                 ..api::BoardService::default()
             }),
             ..api::BoardQueue::default()
         };
         let mut queues = [
+            (queue("idle", 0, 0), 0),
             (queue("quiet", 0, 5), 0),
             (queue("main", 1, 0), 5_000),
             (queue("served", 9, 2), 90_000),
@@ -649,7 +658,7 @@ mod tests {
         ];
         queues.sort_by_cached_key(|(queue, waits_ms)| danger(queue, *waits_ms));
         let names = queues.each_ref().map(|(queue, _)| queue.name.as_str());
-        assert_eq!(names, ["投诉", "few", "main", "served", "quiet"]);
+        assert_eq!(names, ["投诉", "few", "main", "served", "quiet", "idle"]);
     }
 
     #[test]

@@ -112,6 +112,7 @@ impl Scope<'_> {
                     .iter()
                     .any(|queue| site.can_use_script(site.client_of_queue(queue), name))
             }),
+            "hours" if self.is_shared_schedule(name) => true,
             _ => {
                 self.owns(section, name)
                     || key != "queue"
@@ -285,6 +286,14 @@ impl Scope<'_> {
                     .campaigns_of(id)
                     .iter()
                     .any(|(other, _)| !self.owns("campaign", other.as_str()))
+        })
+    }
+
+    /// True for the business hours of a number that belongs to no client.
+    fn is_shared_schedule(&self, hours: &str) -> bool {
+        let mut numbers = self.objects.get("number").into_iter().flatten();
+        numbers.any(|(number, values)| {
+            string(values, "hours") == Some(hours) && self.site.client_of_number(number).is_none()
         })
     }
 
