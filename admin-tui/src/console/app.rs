@@ -80,6 +80,8 @@ pub enum Msg {
     Missed(Topic, Failure),
     /// A deed was answered.
     Outcome(Box<UserAction>, Result<(), Failure>),
+    /// A site edit has produced this version; its outcome follows.
+    SiteVersion(u64),
     /// A generic action was answered.
     Invoked(Box<UserAction>, Result<serde_json::Value, Failure>),
     /// A link to a recording was made, or refused.
@@ -293,6 +295,7 @@ impl App {
                     Vec::new()
                 })
             }
+            Msg::SiteVersion(version) => self.on_site_version(version),
             Msg::Form(outcome) => self.form_outcome(*outcome, now),
             Msg::Invoked(action, result) => self.on_operation_response(*action, result, now),
             Msg::Linked(made) => self.on_link_created(made),

@@ -215,6 +215,14 @@ pub fn spawn_action(client: &Client, deed: Box<UserAction>, to: &Sender<Msg>) {
                 return;
             }
         };
+        if is_slow
+            && let Some(version) = outcome
+                .as_ref()
+                .ok()
+                .and_then(|change| change["version"].as_u64())
+        {
+            let _ = to.blocking_send(Msg::SiteVersion(version));
+        }
         let _ = to.blocking_send(Msg::Outcome(deed, outcome.map(drop)));
     });
 }

@@ -6,8 +6,9 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 use crossterm::event::KeyCode;
+use strowger_api::ops;
 
-use super::{Plan, UserAction};
+use super::{Plan, UserAction, WriteRequest};
 use crate::console::app::{App, Effect, Mode};
 use crate::console::ask::PromptPurpose;
 use crate::console::grid::CursorMove;
@@ -81,6 +82,8 @@ pub struct BulkRun {
     pub phase: Phase,
     /// The first row shown.
     pub scroll: usize,
+    /// The site version of its last edit. Further edits and the undo require it, so they overwrite nobody's change.
+    base: Option<u64>,
 }
 
 impl BulkRun {
@@ -90,6 +93,7 @@ impl BulkRun {
             steps,
             phase: Phase::Preview,
             scroll: 0,
+            base: None,
         })
     }
 
@@ -271,6 +275,14 @@ impl App {
         Vec::new()
     }
 
+    /// Notes the site version that a step has produced.
+    pub(in crate::console) fn on_site_version(&mut self, version: u64) -> Vec<Effect> {
+        if let Mode::Bulk(run) = &mut self.mode {
+            run.base = Some(version);
+        }
+        Vec::new()
+    }
+
     /// Records a response and continues; `None` if the action is not part of the running bulk action.
     pub(in crate::console) fn on_bulk_response(
         &mut self,
@@ -319,11 +331,25 @@ impl App {
                 .steps
                 .iter_mut()
                 .find(|step| step.state == StepState::Pending)
-            && let Some(action) = step.action.clone()
+            && let Some(action) = &mut step.action
         {
+            if let (Some(base), WriteRequest::Request(_, path, body)) =
+                (run.base, &mut action.order)
+                && path.as_str() == ops::site_edit::OPERATION.path
+            {
+                body["base"] = base.into();
+            }
             step.state = StepState::Sent;
-            return vec![Effect::Do(Box::new(action))];
+            return vec![Effect::Do(Box::new(action.clone()))];
         }
+        self.finish_bulk();
+        Vec::new()
+    }
+
+    fn finish_bulk(&mut self) {
+        let Mode::Bulk(run) = &mut self.mode else {
+            return;
+        };
         (run.phase, run.scroll) = (Phase::Finished, 0);
         run.steps.sort_by_key(|step| {
             (
@@ -363,10 +389,12 @@ impl App {
                 });
             }
         }
-        self.marks.undo =
-            (!reversal.is_empty()).then(|| BulkRun::new(&undoing(&run.title), reversal));
+        self.marks.undo = (!reversal.is_empty()).then(|| {
+            let mut undo = BulkRun::new(&undoing(&run.title), reversal);
+            undo.base = run.base;
+            undo
+        });
         self.last = None;
-        Vec::new()
     }
 
     pub(super) fn no_change(&self) -> Plan {

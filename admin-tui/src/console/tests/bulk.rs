@@ -67,9 +67,11 @@ fn team_moves_in_one_version_and_back() {
         edits(&action)[..2],
         [edit("add_items", "sales"), edit("remove_items", "客户服务")]
     );
+    desk.send(Msg::SiteVersion(8));
     assert_eq!(sent(desk.send(Msg::Outcome(action, Ok(())))), None);
     assert_shows(&mut desk, "15 of 15 done, 0 failed");
     let undo = sent(desk.keys("\u{1b}uy")).expect("a request");
+    assert!(matches!(&undo.order, WriteRequest::Request(_, _, body) if body["base"] == 8));
     assert_eq!(
         edits(&undo)[28..],
         [edit("add_items", "客户服务"), edit("remove_items", "sales")]
