@@ -1,5 +1,6 @@
 //! The routine tasks of a centre, each in a new console on a real terminal: with the least role, in at most eight keys,
-//! and read back through the API. The tasks and their notation are in `fixtures/console/tasks.toml`.
+//! and read back through the API. The next weaker role must not be offered them.
+//! The tasks and their notation are in `fixtures/console/tasks.toml`.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -78,6 +79,11 @@ fn all_thirty_tasks_take_at_most_eight_keys() {
             .filter(|step| matches!(step, Step::Key(_)))
             .count();
         assert!((1..=KEYS_MAX).contains(&keys), "{keys} keys: {task}");
+        assert_eq!(
+            weaker_role(&task).is_none(),
+            text(&task, "denied").is_empty(),
+            "{task}"
+        );
         numbers.extend(task["task"].as_u64());
     }
     assert!(numbers.iter().copied().eq(1..=30), "{numbers:?}");
@@ -101,6 +107,14 @@ fn texts<'t>(task: &'t Value, key: &str) -> Vec<&'t str> {
         .flatten()
         .filter_map(Value::as_str)
         .collect()
+}
+
+fn weaker_role(task: &Value) -> Option<&'static str> {
+    match text(task, "role").split(' ').next()? {
+        "admin" => Some("supervisor"),
+        "supervisor" => Some("reader"),
+        _ => None,
+    }
 }
 
 enum Step {
@@ -234,11 +248,15 @@ impl Centre {
             has.iter().all(|part| body.contains(part))
                 && !lacks.iter().any(|part| body.contains(part))
         };
-        let options: Vec<&str> = ["--role"]
-            .into_iter()
-            .chain(text(task, "role").split(' '))
-            .collect();
-        let mut command = self.cluster.client_as(user, &options);
+        if let Some(role) = weaker_role(task) {
+            let mut screen = self.console(&format!("weaker-{user}"), role);
+            await_permissions(&mut screen);
+            let typed = steps(text(task, "denied"))
+                .into_iter()
+                .try_for_each(|step| take_step(&mut screen, step, &Value::Null));
+            typed.map_err(|why| format!("as {role}: {why}\n{}", screen.text()))?;
+        }
+        let mut screen = self.console(user, text(task, "role"));
         let before = eventually(TIMEOUT, path, || self.cluster.api(1).get(path).ok());
         let is_lookup = has.is_empty() && lacks.is_empty() && text(task, "keys").contains("[/");
         if !is_lookup && is_done(&before.text) {
@@ -247,17 +265,22 @@ impl Centre {
                 before.text
             ));
         }
-        let mut screen = Terminal::start(
-            command.args(["console", "--language", "en", "--phone", "1010"]),
-            24,
-            80,
-        );
         let script = format!("[worst first] {}", self.with_folder(text(task, "keys")));
         let typed = steps(&script)
             .into_iter()
             .try_for_each(|step| take_step(&mut screen, step, &before.json));
         let stored = typed.and_then(|()| self.await_response(path, is_done));
         stored.map_err(|why| format!("{why}\n{}", screen.text()))
+    }
+
+    fn console(&self, user: &str, role: &str) -> Terminal {
+        let options: Vec<&str> = ["--role"].into_iter().chain(role.split(' ')).collect();
+        let mut command = self.cluster.client_as(user, &options);
+        Terminal::start(
+            command.args(["console", "--language", "en", "--phone", "1010"]),
+            24,
+            80,
+        )
     }
 
     fn await_response(&self, path: &str, is_expected: impl Fn(&str) -> bool) -> Result<(), String> {
@@ -269,6 +292,20 @@ impl Centre {
         });
         found.ok_or_else(|| format!("{path} returns {body:.1500}"))
     }
+}
+
+/// The console offers everything until it knows the role. Only administrators have the audit log.
+fn await_permissions(screen: &mut Terminal) {
+    screen
+        .wait(TIMEOUT, |text| text.contains("worst first"))
+        .expect("the overview");
+    eventually(TIMEOUT, "the permissions", || {
+        screen.send(":audit log");
+        let palette = screen.wait(TIMEOUT, |text| text.contains("audit log"))?;
+        screen.send("\u{1b}");
+        screen.wait(TIMEOUT, |text| !text.contains("audit log"))?;
+        palette.contains("no matches").then_some(())
+    });
 }
 
 fn take_step(screen: &mut Terminal, step: Step, stored: &Value) -> Result<(), String> {
