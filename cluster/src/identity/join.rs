@@ -231,8 +231,16 @@ async fn ask_member(
         connection.close(wire::CLOSE_GONE, b"done");
         decode("answer", &answer).map_err(|error| unreachable(error.to_string()))
     };
-    let reply = tokio::time::timeout(Duration::from_secs(12), exchange).await;
+    let mut reply = tokio::time::timeout(Duration::from_secs(12), exchange).await;
+    let received = std::time::Instant::now();
     endpoint.wait_idle().await;
+    // Closing takes several round trips, which must not count as clock skew.
+    if let Ok(Ok(BootstrapReply::Admitted(grant))) = &mut reply
+        && grant.now_ms != 0
+    {
+        let waited_ms = u64::try_from(received.elapsed().as_millis()).unwrap_or(0);
+        grant.now_ms = grant.now_ms.saturating_add(waited_ms);
+    }
     reply.unwrap_or_else(|_| Err(unreachable("timed out".to_owned())))
 }
 
