@@ -429,6 +429,11 @@ impl Cluster {
         removed.unwrap_or(Err(MemberError::NoQuorum))
     }
 
+    /// On the leader: the best voter to take over, among those that `fits` accepts.
+    pub fn successor(&self, fits: impl Fn(NodeNumber) -> bool) -> Option<NodeNumber> {
+        core::eligible_successor(&self.core, fits)
+    }
+
     /// Hands leadership to `node`; nothing happens when this node does not lead.
     pub async fn transfer_leader(&self, node: NodeNumber) {
         let raft = self.core.raft.clone();

@@ -119,6 +119,12 @@ impl Core {
         self.raft.metrics().borrow_watched().current_leader
     }
 
+    /// The allowance for distant peers in an election's timeouts.
+    pub fn round_trip(&self) -> Duration {
+        let worst = self.transport.worst_rtt();
+        worst.unwrap_or_default().min(limits::ELECTION_RTT_MAX)
+    }
+
     /// True while this node leads and has applied an entry of its own term. Then it has also
     /// applied every entry that earlier leaders committed.
     pub fn is_caught_up_leader(&self) -> bool {
@@ -549,8 +555,8 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
     }
 }
 
-/// Hands leadership to the voter with the most complete log whose clock is right.
-async fn step_down(core: &Core) {
+/// The live voter with the most complete log that `fits` and whose clock is right.
+pub fn eligible_successor(core: &Core, fits: impl Fn(NodeNumber) -> bool) -> Option<NodeNumber> {
     let off: BTreeSet<NodeNumber> = core
         .leases
         .offsets_from_median(core.node)
@@ -558,8 +564,11 @@ async fn step_down(core: &Core) {
         .filter(|(_, offset)| offset.abs() > limits::CLOCK_OFFSET_MAX_MS)
         .map(|(node, _)| node)
         .collect();
-    let heir = core.pick_successor(|node| !off.contains(&node));
-    if let Some(heir) = heir
+    core.pick_successor(|node| !off.contains(&node) && fits(node))
+}
+
+async fn step_down(core: &Core) {
+    if let Some(heir) = eligible_successor(core, |_| true)
         && let Err(error) = core.raft.trigger().transfer_leader(heir).await
     {
         tracing::warn!(%error, "leadership transfer failed");

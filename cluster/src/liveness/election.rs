@@ -5,7 +5,7 @@
 //! transfer of leadership. So a survivor sends itself the request that the dead leader would have
 //! sent, with the dead leader's vote and the survivor's own last entry. Voters still compare
 //! logs. The survivor with the most complete log goes first; each of the others follows after
-//! another [`limits::ELECTION_STAGGER`], if the vote has not changed by then.
+//! another [`limits::ELECTION_STAGGER`] and two round trips, if the vote has not changed by then.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -20,15 +20,28 @@ use strowger_port::NodeNumber;
 use crate::core::Core;
 use crate::event::Liveness;
 use crate::limits;
-use crate::raft::LogId;
+use crate::raft::{LogId, Vote};
 use crate::transport::wire::StreamKind;
 
 /// The last entry of a node's log.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Position(pub Option<LogId>);
 
+/// This node's place among the successors of the leader that was elected with `vote`.
+pub(super) struct Candidacy {
+    vote: Vote,
+    turn: u32,
+}
+
 /// Stands for election if `dead` was the leader and this node is a voter.
 pub async fn on_node_failure(core: Arc<Core>, dead: NodeNumber) {
+    if let Some(candidacy) = candidacy(&core, dead).await {
+        stand(&core, candidacy).await;
+    }
+}
+
+/// Compares the survivors' logs, without any effect on them.
+pub(super) async fn candidacy(core: &Core, dead: NodeNumber) -> Option<Candidacy> {
     let (vote, voters) = {
         let metrics = core.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -37,9 +50,10 @@ pub async fn on_node_failure(core: Arc<Core>, dead: NodeNumber) {
     };
     let led = vote.committed && vote.leader_id.node_id == dead;
     if !led || !voters.contains(&core.node) || !core.is_amnesia_checked() {
-        return;
+        return None;
     }
     let mine = core.log.last();
+    let timeout = limits::POSITION_TIMEOUT + core.round_trip();
     let count = voters.len();
     let others = voters
         .into_iter()
@@ -47,12 +61,7 @@ pub async fn on_node_failure(core: Arc<Core>, dead: NodeNumber) {
     let ahead = join_all(others.map(|voter| {
         let transport = core.transport.clone();
         async move {
-            let asked = transport.rpc::<_, Position>(
-                voter,
-                StreamKind::Position,
-                &(),
-                limits::POSITION_TIMEOUT,
-            );
+            let asked = transport.rpc::<_, Position>(voter, StreamKind::Position, &(), timeout);
             (voter, asked.await)
         }
     }))
@@ -68,20 +77,26 @@ pub async fn on_node_failure(core: Arc<Core>, dead: NodeNumber) {
     // A node whose clock is wrong stands for election last.
     let off = core.leases.own_offset().abs() > limits::CLOCK_OFFSET_MAX_MS;
     let turn = u32::try_from(ahead + if off { count } else { 0 }).unwrap_or(u32::MAX);
+    Some(Candidacy { vote, turn })
+}
+
+pub(super) async fn stand(core: &Core, Candidacy { vote, turn }: Candidacy) {
     // Even a sleep of no length lasts until the next millisecond.
     if turn > 0 {
-        tokio::time::sleep(limits::ELECTION_STAGGER.saturating_mul(turn)).await;
+        // The candidate before this one may learn of the failure a round trip later, and its request takes time too.
+        let stagger = limits::ELECTION_STAGGER + 2 * core.round_trip();
+        tokio::time::sleep(stagger.saturating_mul(turn)).await;
     }
     if core.raft.metrics().borrow_watched().vote != vote {
         return;
     }
     tracing::info!(
-        dead,
+        dead = vote.leader_id.node_id,
         turn,
         "leader failed or unresponsive; starting an election"
     );
     core.forced_elections.fetch_add(1, Ordering::Relaxed);
-    let request = TransferLeaderRequest::new(vote, core.node, mine);
+    let request = TransferLeaderRequest::new(vote, core.node, core.log.last());
     match core.raft.handle_transfer_leader(request).await {
         // Raft has stopped if this node is ending too.
         Ok(Ok(())) | Err(Fatal::Stopped) => {}

@@ -106,8 +106,12 @@ pub async fn handle_silence(core: Arc<Core>, node: NodeNumber) {
                     "a majority of voters report missed heartbeats from a node"
                 );
             }
-        } else if core.leader() == Some(node) && is_reported(&core, node).await {
-            election::on_node_failure(core.clone(), node).await;
+        } else if core.leader() == Some(node) {
+            // Concurrently, which saves a round trip.
+            let asked = tokio::join!(is_reported(&core, node), election::candidacy(&core, node));
+            if let (true, Some(candidacy)) = asked {
+                election::stand(&core, candidacy).await;
+            }
         }
         tokio::time::sleep(limits::SILENCE_LOOK).await;
     }

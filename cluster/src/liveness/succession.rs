@@ -56,7 +56,7 @@ pub async fn poll_voters(core: &Core) {
     };
     let others = voters.iter().filter(|voter| **voter != core.node);
     let asked = others.map(|voter| {
-        let timeout = limits::POSITION_TIMEOUT;
+        let timeout = limits::POSITION_TIMEOUT + core.round_trip();
         let kind = StreamKind::OtherLeader;
         let asked = core
             .transport

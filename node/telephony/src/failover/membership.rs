@@ -104,6 +104,9 @@ pub fn start(shared: &Arc<Shared>, wakes: &WakeHub, witness: bool) {
         ClusterJobs::run_hash_comparison,
     );
     shared.spawn("lease", lease);
+    if witness {
+        shared.spawn("witness", super::witness::yield_leadership);
+    }
     shared.spawn("membership", move |shared| {
         membership(shared, cluster_duties.clone())
     });

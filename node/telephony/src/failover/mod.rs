@@ -16,3 +16,4 @@ pub mod peer_relay;
 pub(crate) mod reset_filter;
 pub(crate) mod routed;
 pub mod stale_connections;
+mod witness;
