@@ -6,6 +6,7 @@ mod commit_notify;
 pub mod log;
 pub mod machine;
 pub mod network;
+mod probe;
 pub mod size;
 pub mod snapshot;
 #[cfg(test)]

@@ -24,6 +24,7 @@ use strowger_port::NodeNumber;
 use super::backlog::{MatchIndexes, SpareFlag};
 use super::commit_notify::CommitNotifier;
 use super::log::LogStore;
+use super::probe::ProbeShortcut;
 use super::snapshot::{SnapshotRows, encode_chunk};
 use super::{Entry, EntryData, Payload, Peer, Snapshot, SnapshotMeta, Types, Vote, weight};
 use crate::error::CallError;
@@ -54,6 +55,7 @@ pub struct PeerClient {
     log: LogStore,
     answers: MatchIndexes,
     spare: SpareFlag,
+    shortcut: ProbeShortcut,
     is_own_affair: fn(&[u8]) -> bool,
 }
 
@@ -83,6 +85,7 @@ impl RaftNetworkFactory<Types> for Network {
             log: self.log.clone(),
             answers: self.answers.clone(),
             spare: SpareFlag::default(),
+            shortcut: ProbeShortcut::Untried,
             is_own_affair: self.is_own_affair,
         }
     }
@@ -111,6 +114,45 @@ impl PeerClient {
             CallError::Refused { .. } => RPCError::Network(NetworkError::new(&error)),
             error => RPCError::Unreachable(Unreachable::new(&error)),
         })
+    }
+
+    /// True if `rpc` probes a position that the follower is known to have.
+    async fn skips_probe(
+        &mut self,
+        rpc: &AppendEntriesRequest<Types>,
+        deadline: Duration,
+    ) -> Result<bool, RPCError<Types>> {
+        let (Some(previous), Some(end)) = (rpc.prev_log_id, rpc.entries.last()) else {
+            return Ok(false);
+        };
+        if self.shortcut == ProbeShortcut::Untried
+            && let Some(last) = self.log.committed().checked_sub(limits::PROBE_LAG)
+            && end.index() < last
+            && let Some(recent) = self
+                .log
+                .read(last, last + 1, limits::APPEND_BYTES_MAX)
+                .ok()
+                .and_then(|mut read| read.pop())
+        {
+            let request = AppendEntriesRequest::<Types> {
+                vote: rpc.vote,
+                prev_log_id: Some(recent.log_id()),
+                leader_commit: None,
+                entries: Vec::new(),
+            };
+            let response: AppendEntriesResponse<Types> = self
+                .ask(
+                    StreamKind::Append,
+                    &request,
+                    deadline,
+                    RPCTypes::AppendEntries,
+                )
+                .await?;
+            if response.is_success() {
+                self.shortcut = ProbeShortcut::Confirmed { next: 0, last };
+            }
+        }
+        Ok(self.shortcut.skips(previous.index))
     }
 
     async fn stream_snapshot(
@@ -209,6 +251,10 @@ impl RaftNetworkV2<Types> for PeerClient {
             let ms = u64::try_from(bytes * 1_000 / limits::APPEND_RATE_MIN).unwrap_or(0);
             option.hard_ttl().max(Duration::from_millis(500)) + Duration::from_millis(ms)
         };
+        if self.skips_probe(&rpc, deadline).await? {
+            // Acknowledging any entry of the request would also renew the leader's lease.
+            return Ok(AppendEntriesResponse::PartialSuccess(rpc.prev_log_id));
+        }
         let before = self.log.committed();
         let asked = self.ask(StreamKind::Append, &rpc, deadline, RPCTypes::AppendEntries);
         let answer = asked.await?;

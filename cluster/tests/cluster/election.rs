@@ -120,3 +120,26 @@ fn a_killed_leader_is_replaced_long_before_its_lease_ends() {
         println!("round {round}: committed {took:?} after the kill");
     }
 }
+
+#[test]
+#[ignore = "make test-long PART=crates"]
+fn new_leader_of_a_long_log_reaches_current_and_lagging_followers() {
+    let mut nodes = cluster_of(3, |_| {});
+    for entry in 0..700 {
+        if entry == 600 {
+            nodes[2].close();
+        }
+        write(nodes[0].cluster(), &format!("entry-{entry}"));
+    }
+    let old = common::leader_of(&nodes[..2]);
+    let new = nodes[1 - old].cluster().node();
+    wait("leadership moves", || {
+        common::block(nodes[old].cluster().transfer_leader(new));
+        nodes[old].cluster().leader() == Some(new)
+    });
+    write(nodes[old].cluster(), "last");
+    nodes[2].open(|_| {});
+    wait("the lagging follower catches up", || {
+        common::rows(nodes[2].cluster()) == common::rows(nodes[old].cluster())
+    });
+}
