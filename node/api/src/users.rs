@@ -34,21 +34,27 @@ pub struct User {
     pub sessions: u64,
     /// Time of the last login.
     pub last_login_at: Option<String>,
-    /// Changes with the role, scope and credentials.
+    /// Changes with the role, scope and credentials, and is never shared with another user of this name.
     #[serde(default)]
     pub version: u64,
 }
 
-/// A change to an administrator, supervisor or reader. Omitted fields are unchanged.
+/// A change of role or scope. Omitted fields are kept, as far as the new role has them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UserEdit {
-    /// `admin`, `supervisor` or `reader`.
+    /// `admin`, `supervisor`, `agent`, `reader` or `user`. A new role or scope ends the user's sessions.
     pub role: Option<String>,
+    /// The agent of the role `agent`.
+    pub agent: Option<String>,
+    /// The extension of the role `user`.
+    pub extension: Option<String>,
     /// Limits a supervisor or reader to these queues; empty for all queues.
     pub queues: Option<Vec<String>>,
-    /// Fail with 409 unless the user has this version.
-    pub version: Option<u64>,
+    /// Limits the user to this client; empty for no limit.
+    pub client: Option<String>,
+    /// Agent number for hot desking.
+    pub agent_number: Option<String>,
 }
 
 /// A request to add a user.

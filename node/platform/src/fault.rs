@@ -345,6 +345,10 @@ pub mod code {
     pub const NAME_HAS_DATA: &str = "SW0490";
     /// The user is disabled.
     pub const USER_DISABLED: &str = "SW0491";
+    /// A user was changed or re-created after the caller read it.
+    pub const USER_CHANGED: &str = "SW1265";
+    /// The last administrator cannot give up that role.
+    pub const LAST_ADMIN: &str = "SW1266";
     /// A client has exceeded its API quota.
     pub const API_QUOTA: &str = "SW0870";
     /// A client is at or near its storage quota.

@@ -156,6 +156,7 @@ impl ApiError {
             | code::BUSY
             | code::DISK_FULL
             | code::ARCHIVE => StatusCode::SERVICE_UNAVAILABLE,
+            code::USER_CHANGED | code::LAST_ADMIN => StatusCode::CONFLICT,
             code::ATTACHMENT_LOST => StatusCode::GONE,
             code::CHAT_PICTURE => StatusCode::BAD_REQUEST,
             code::MESSAGE_LIMIT => StatusCode::PAYLOAD_TOO_LARGE,

@@ -678,23 +678,19 @@ async fn a_users_new_role_and_queues_apply_from_the_next_login() {
         .await;
     centre.apply("zeta-sales", "interim").await;
     centre.apply("ring_s = 600", "ring_s = 60").await;
+    let pinned = format!("sue?version={version}");
     for (token, user, edit, status) in [
         (&session, "sue", json!({"role": "admin"}), 403),
         (&acme, "sue", json!({"role": "admin"}), 404),
-        (admin, "gil", json!({"role": "admin"}), 400),
+        (admin, "gil", json!({"queues": ["main"]}), 400),
         (admin, "sue", json!({"queues": ["none"]}), 404),
         (
             admin,
-            "sue",
-            json!({"queues": ["zeta-sales"], "version": version}),
+            pinned.as_str(),
+            json!({"queues": ["zeta-sales"]}),
             200,
         ),
-        (
-            admin,
-            "sue",
-            json!({"role": "admin", "version": version}),
-            409,
-        ),
+        (admin, pinned.as_str(), json!({"role": "admin"}), 409),
         (admin, "sue", json!({"role": "reader"}), 200),
     ] {
         let found = bench
@@ -720,7 +716,8 @@ async fn a_users_new_role_and_queues_apply_from_the_next_login() {
         queues[0]["name"] == "zeta-sales" && queues[1].is_null(),
         "{queues}"
     );
-    assert_eq!(centre.get(session, "/v1/cdrs").await, json!([]));
+    let (status, _, cdrs) = bench.ask_as(Some(session), "GET", "/v1/cdrs", None).await;
+    assert!(status == 200 && !cdrs.contains(&centre.ids[0]), "{cdrs}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,6 +4,7 @@ mod billing;
 mod campaigns;
 mod edit_sequences;
 mod handovers;
+mod users;
 
 use serde_json::{Value, json};
 use strowger_core::ids::{CallId, ClientName};

@@ -182,7 +182,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("AddressRow.membership", 3),
     ("UserRow.inviter", 3),
     ("UserRow.is_disabled", 3),
-    ("UserRow.scope_id", 3),
+    ("UserRow.regrant_id", 3),
     ("WebhookSpec.concurrency", 3),
 ];
 
@@ -414,7 +414,7 @@ variants! {
     crate::security::user::Credential as Credential { 2: Password Oidc; }
     crate::security::user::UserChange as UserChange {
         2: Login LoginFailed Password Totp Pin Reset Logout Remove;
-        3: Access Disable Enable;
+        3: Disable Enable Access;
     }
     crate::site::LookupSource as AnswersFrom { 1: Customers Url Line; }
     crate::site::DigitRule as AskedDigits { 1: Any Code Checked; }

@@ -105,6 +105,11 @@ impl TokenSpec {
         role.as_str()
     }
 
+    /// True for an administrator of the cluster or of a client.
+    pub fn is_administrator(&self) -> bool {
+        self.role == Role::Admin || self.is_client_admin
+    }
+
     /// True for an agent login that a client controls.
     pub fn is_client_agent(&self) -> bool {
         self.agent.is_some() && self.client.is_some()

@@ -29,7 +29,7 @@ pub const PIN_LOCKOUT_MS: u64 = 15 * 60_000;
 pub struct UserRow {
     /// Distinguishes it from earlier users of the same name.
     pub id: u64,
-    /// Changes with the login credentials, which fences logins verified against the old ones.
+    /// Changes with the credentials, role and scope, which fences logins verified against the old ones.
     pub revision: u64,
     /// The template of its sessions; each has its own `hash`.
     pub access: TokenSpec,
@@ -53,9 +53,9 @@ pub struct UserRow {
     /// Set if a queue-scoped supervisor issued the last invitation.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub inviter: Option<Inviter>,
-    /// The id minted when its queues last changed. Their names denote the queues of that time.
+    /// The id minted at the last change of role or scope.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub scope_id: Option<u64>,
+    pub regrant_id: Option<u64>,
 }
 
 /// The issuer of an invitation, who can use it. It therefore opens no older history beyond the issuer's queues.
@@ -71,6 +71,11 @@ impl UserRow {
     /// The login name.
     pub fn name(&self) -> &str {
         &self.access.name
+    }
+
+    /// The id at which its scope was granted. Names in the scope refer to their holders at that time.
+    pub fn grant_id(&self) -> u64 {
+        self.regrant_id.unwrap_or(self.id)
     }
 
     /// The key of its agent's row.
@@ -184,6 +189,6 @@ pub enum UserChange {
     Disable,
     /// Permits logins again.
     Enable,
-    /// Replaces the role and queues with these, and ends all sessions. The credentials are kept.
-    Access(Box<TokenSpec>),
+    /// Replaces the role, scope and agent number; the name and `hash` are ignored. A new role or scope ends all sessions.
+    Access(Box<NewUser>),
 }

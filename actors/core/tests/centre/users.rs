@@ -334,3 +334,29 @@ fn only_the_first_portal_user_inherits_the_extensions_settings() {
         change(&mut world, UserChange::Remove);
     }
 }
+
+#[test]
+fn a_new_role_fences_logins_and_keeps_credentials() {
+    let mut world = world();
+    let password = Some(Credential::Password("hash".to_owned()));
+    change(&mut world, login(None, password.clone()));
+    change(&mut world, UserChange::Pin(PinHash::new("1234", [0; 32])));
+    let verified = command(&world, login(None, None));
+    let access = TokenSpec {
+        role: Role::Supervisor,
+        agent: None,
+        ..user(&world).access
+    };
+    let new = Box::new(NewUser {
+        access,
+        agent_number: None,
+    });
+    assert_eq!(change(&mut world, UserChange::Access(new)), Reply::Done);
+    assert_eq!((world.propose(verified), sessions(&world)), (STALE, 0));
+    let amy = user(&world);
+    assert!(amy.grant_id() > amy.id);
+    assert_eq!(
+        (amy.credential, amy.pin, amy.agent_number),
+        (password, None, None)
+    );
+}

@@ -38,24 +38,18 @@ pub enum UserVerb {
     },
     /// List users
     List,
-    /// Show details
+    /// Show a user
     Show {
         /// Login name
         name: String,
     },
-    /// Change the role or queues of an administrator, supervisor or reader, and end their sessions
+    /// Change a user's role or scope; this keeps the credentials and ends the sessions
     Set {
         /// Login name
         name: String,
-        /// The new role
-        #[arg(long, value_parser = ["admin", "supervisor", "reader"], required_unless_present_any = ["queues", "all_queues"])]
-        role: Option<String>,
-        /// Replace the user's queues; repeatable
-        #[arg(long = "queue", value_name = "NAME")]
-        queues: Vec<String>,
-        /// Remove the limit to queues
-        #[arg(long, conflicts_with = "queues")]
-        all_queues: bool,
+        /// The changes.
+        #[command(flatten)]
+        changes: UserChanges,
     },
     /// Discard a user's credentials and sessions, and print a new invitation link
     Reset {
@@ -89,11 +83,56 @@ pub enum UserVerb {
     },
 }
 
+/// The options of `user set`.
+#[derive(Debug, clap::Args)]
+#[group(required = true, multiple = true)]
+pub struct UserChanges {
+    /// The new role
+    #[arg(long, value_parser = ["admin", "supervisor", "agent", "reader", "user"])]
+    role: Option<String>,
+    /// Agent id for the role agent
+    #[arg(long, value_name = "ID")]
+    agent: Option<String>,
+    /// Extension for the role user
+    #[arg(long, value_name = "NUMBER")]
+    extension: Option<String>,
+    /// Agent number for hot desking
+    #[arg(long, value_name = "DIGITS")]
+    number: Option<String>,
+    /// Replace the queues of a supervisor or reader; repeatable
+    #[arg(long = "queue", value_name = "NAME")]
+    queues: Option<Vec<String>>,
+    /// Remove the queue limit
+    #[arg(long, conflicts_with = "queues")]
+    all_queues: bool,
+    /// Limit the user to this client
+    #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    client: Option<String>,
+    /// Remove the client limit
+    #[arg(long, conflicts_with = "client")]
+    no_client: bool,
+}
+
 /// Runs a subcommand.
 pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
     let client = &session.client;
     let changed = match verb {
         UserVerb::List => return session.list(ops::user_list(), &shape::USER),
+        UserVerb::Show { name } => return session.show(ops::user_show(&name), &shape::USER),
+        UserVerb::Set { name, changes } => {
+            let edit = UserEdit {
+                role: changes.role,
+                agent: changes.agent,
+                extension: changes.extension,
+                queues: changes.all_queues.then(Vec::new).or(changes.queues),
+                client: changes.no_client.then(String::new).or(changes.client),
+                agent_number: changes.number,
+            };
+            return session.one(
+                &shape::USER,
+                &client.send(ops::user_set(&name).json(), &edit)?,
+            );
+        }
         UserVerb::Add {
             name,
             role,
@@ -113,21 +152,6 @@ pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
                 agent_number: number,
             };
             return print_invitation(session, &client.send(ops::user_add().json(), &user)?);
-        }
-        UserVerb::Show { name } => return session.show(ops::user_show(&name), &shape::USER),
-        UserVerb::Set {
-            name,
-            role,
-            queues,
-            all_queues,
-        } => {
-            let queues = (all_queues || !queues.is_empty()).then_some(queues);
-            let edit = UserEdit {
-                role,
-                queues,
-                version: None,
-            };
-            client.send(ops::user_set(&name).json(), &edit)?
         }
         UserVerb::Reset { name } => {
             return print_invitation(session, &client.call(ops::user_reset(&name).json())?);

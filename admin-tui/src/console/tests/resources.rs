@@ -416,10 +416,9 @@ fn a_user_is_edited_or_removed_only_in_the_version_shown() {
     let mut desk = Desk::with_list("users", users);
     desk.keys("/sue\n\u{1b}");
     assert_eq!(sent(&desk.keys("xy")).1, "DELETE /v1/users/sue?version=7");
-    assert_eq!(
-        sent(&desk.keys("E\tmain\ny")).2,
-        json!({ "queues": ["main"], "version": 7 })
-    );
+    let effects = desk.keys("E\tmain\ny");
+    assert_eq!(sent(&effects).1, "PATCH /v1/users/sue?version=7");
+    assert_eq!(sent(&effects).2, json!({ "queues": ["main"] }));
 }
 
 #[test]

@@ -36,32 +36,33 @@ operations! {
     /// Lists the users that the caller may manage.
     user_list(): GET "/v1/users" -> [User],
         "user list" [Queues, No, No], Account, ui [Fields("name role login disabled queues last_login_at client")];
-    /// Returns a user.
-    user_show(name): GET "/v1/users/{name}" -> User,
-        "user show" [Queues, No, No], Account, errors [404], ui [Hidden];
     /// Adds a user, and returns the invitation link.
     user_add(): POST "/v1/users" body(NewUser) -> UserInvitation,
         "user add" [Queues, No, No], Account, errors [400, 404, 409], ui [Fields("name role queues"), Secret("link")];
-    /// Changes a user's role or queues, and ends the user's sessions.
-    user_set(name): PATCH "/v1/users/{name}" body(UserEdit) -> User,
-        "user set" [ClientAdmin, No, No], Account, errors [400, 404, 409], ui [Fields("role queues"), Destructive];
+    /// Returns a user.
+    user_show(name): GET "/v1/users/{name}" -> User,
+        "user show" [Queues, No, No], Account, errors [404], ui [Hidden];
+    /// Changes a user's role or scope, which ends the user's sessions. Credentials are kept.
+    user_set(name): PATCH "/v1/users/{name}" query(UserPrecondition) body(UserEdit) -> User,
+        "user set" [ClientAdmin, No, No], Account + Essential, errors [400, 404, 409],
+        ui [Fields("role queues client"), Destructive];
     /// Discards a user's password, single sign-on identity, TOTP key, PIN and sessions, and returns a new invitation link.
-    user_reset(name): POST "/v1/users/{name}/reset" -> UserInvitation,
-        "user reset" [Queues, No, No], Account + Essential, errors [404], ui [Secret("link"), Destructive];
+    user_reset(name): POST "/v1/users/{name}/reset" query(UserPrecondition) -> UserInvitation,
+        "user reset" [Queues, No, No], Account + Essential, errors [404, 409], ui [Secret("link"), Destructive];
     /// Sets an agent's hot desking PIN, and lifts its lockout.
-    user_pin(name): PUT "/v1/users/{name}/pin" body(AgentPin) -> AgentPin,
-        "user pin" [Queues, No, No], Account + Essential, errors [400, 404], ui [Secret("pin"), Destructive];
+    user_pin(name): PUT "/v1/users/{name}/pin" query(UserPrecondition) body(AgentPin) -> AgentPin,
+        "user pin" [Queues, No, No], Account + Essential, errors [400, 404, 409], ui [Secret("pin"), Destructive];
     /// Ends all sessions of a user, and signs the agent out.
-    user_logout(name): POST "/v1/users/{name}/logout" -> _,
-        "user logout" [Queues, No, No], Account + Essential, errors [404], ui [Destructive];
+    user_logout(name): POST "/v1/users/{name}/logout" query(UserPrecondition) -> _,
+        "user logout" [Queues, No, No], Account + Essential, errors [404, 409], ui [Destructive];
     /// Ends a user's sessions, event streams and softphone registrations, signs the agent out, and refuses further logins.
-    user_disable(name): POST "/v1/users/{name}/disable" -> _,
+    user_disable(name): POST "/v1/users/{name}/disable" query(UserPrecondition) -> _,
         "user disable" [Queues, No, No], Account + Essential, errors [404, 409], ui [Destructive];
     /// Lets a disabled user log in again, with the same credentials.
-    user_enable(name): POST "/v1/users/{name}/enable" -> _,
+    user_enable(name): POST "/v1/users/{name}/enable" query(UserPrecondition) -> _,
         "user enable" [Queues, No, No], Account + Essential, errors [404, 409];
     /// Removes a user and all sessions. The agent is signed out, and stays in the site configuration.
-    user_remove(name): DELETE "/v1/users/{name}" query(UserVersionQuery) -> _,
+    user_remove(name): DELETE "/v1/users/{name}" query(UserPrecondition) -> _,
         "user remove" [Queues, No, No], Account, errors [404, 409];
     /// Shows the user or token that made the request.
     session_show(): GET "/v1/session" -> LoginSession,
@@ -114,6 +115,13 @@ operations! {
         "accept invitation" Public, Login, errors [400, 404];
 }
 
+/// Guards a change against a concurrent one.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct UserPrecondition {
+    /// Fails with 409 unless the user still has this `version`.
+    pub version: Option<u64>,
+}
+
 /// Audit log filters.
 #[derive(Debug, Deserialize, IntoParams)]
 pub struct AuditQuery {
@@ -127,13 +135,6 @@ pub struct AuditQuery {
     pub to: Option<String>,
     /// Filter by token name or id.
     pub by: Option<String>,
-}
-
-/// A precondition for removing a user.
-#[derive(Debug, Deserialize, IntoParams)]
-pub struct UserVersionQuery {
-    /// Fail with 409 unless the user has this version.
-    pub version: Option<u64>,
 }
 
 /// A risk in the configuration.

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use strowger_api as api;
-use strowger_core::ids::NodeId;
+use strowger_core::ids::{NodeId, QueueName};
 use strowger_core::limits::TOKEN_NAME_BYTES;
-use strowger_core::security::access::{ADMIN, Role, TokenSpec};
+use strowger_core::security::access::{ADMIN, Author, Role, TokenSpec};
 use strowger_core::security::user::{UserChange, UserRow};
 use strowger_core::state::State;
+use strowger_platform::fault::code;
 
 use super::Reader;
 use crate::clients::is_suspended;
@@ -39,8 +40,8 @@ impl Reader {
             .collect()
     }
 
-    /// A user whom the principal may change.
-    pub fn managed_user(&self, name: &str) -> Result<UserRow, ApiError> {
+    /// A user whom the principal may change, and who still has the `version` that it has read.
+    pub fn managed_user(&self, name: &str, version: Option<u64>) -> Result<UserRow, ApiError> {
         let user = self
             .state()
             .users
@@ -50,11 +51,54 @@ impl Reader {
         let user = user.filter(|user| client.is_none() || user.access.client == client);
         let user = user.ok_or_else(|| ApiError::not_found(format!("user {name:.80}")))?;
         self.authorise(&user.access)?;
+        if version.is_some_and(|version| version != user.revision) {
+            let what = format!(
+                "user {} was changed or re-created in the meantime",
+                user.name()
+            );
+            return Err(ApiError::new(
+                code::USER_CHANGED,
+                what,
+                "review the user, and start again",
+            ));
+        }
         Ok(user)
+    }
+
+    /// A queue that the user's scope names but no longer covers.
+    pub fn lapsed_queue(&self, user: &UserRow) -> Option<QueueName> {
+        self.state().lapsed_queue(user).cloned()
+    }
+
+    /// Checks that the bearer may give a managed user this role and scope.
+    pub fn authorise_edit(&self, user: &UserRow, access: &TokenSpec) -> Result<(), ApiError> {
+        self.authorise_grant(access, Some(user.id))?;
+        if access.extension != user.access.extension {
+            self.check_succession(access)?;
+        }
+        let name = user.name();
+        let has_namesake = self
+            .state()
+            .tokens
+            .values()
+            .any(|row| !row.is_session && row.spec.name == name && *access != user.access);
+        if has_namesake {
+            let what = format!("the token named {name} would keep its role and scope");
+            return Err(ApiError::new(
+                code::REFUSED,
+                what,
+                format!("revoke it first (`strowger token revoke {name}`)"),
+            ));
+        }
+        Ok(())
     }
 
     /// Checks that the bearer may create this user or token.
     pub fn authorise_new(&self, access: &TokenSpec) -> Result<(), ApiError> {
+        self.authorise_grant(access, None)
+    }
+
+    fn authorise_grant(&self, access: &TokenSpec, edited: Option<u64>) -> Result<(), ApiError> {
         self.authorise(access)?;
         self.check_portal_extension(access)?;
         let state = self.state();
@@ -71,7 +115,11 @@ impl Reader {
             .values()
             .filter(|row| !row.is_session)
             .map(|row| &row.spec);
-        let users = state.users.values().map(|user| &user.access);
+        let users = state
+            .users
+            .values()
+            .filter(|user| Some(user.id) != edited)
+            .map(|user| &user.access);
         // Command outcomes and audit entries are attributed by name.
         if tokens.clone().chain(users.clone()).any(|other| {
             !other.name.is_empty() && other.name == access.name && other.client != access.client
@@ -100,6 +148,18 @@ impl Reader {
 
     /// Commits a change to a user.
     pub async fn change_user(&self, user: &UserRow, change: UserChange) -> Result<(), ApiError> {
+        let author = match self.author {
+            Author::Token(id) => Some(id),
+            Author::Admin { .. } => None,
+        };
+        if self.state().is_admin_lockout(author, user, &change) {
+            let what = format!("user {} is the last administrator", user.name());
+            return Err(ApiError::new(
+                code::LAST_ADMIN,
+                what,
+                "make another active user an administrator first",
+            ));
+        }
         let is_logout = matches!(change, UserChange::Logout);
         login::change(&self.context, user, change).await?;
         let is_done = |state: &State| !is_logout || state.sessions_of(user.name()).is_empty();

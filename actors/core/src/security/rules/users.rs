@@ -1,12 +1,13 @@
-//! Adding users, changing their credentials, and starting and ending their sessions.
+//! Adding users, changing their credentials and access, and starting and ending their sessions.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::ids::{Extension, TenantId, TokenId};
+use crate::ids::{Extension, QueueName, TenantId, TokenId};
 use crate::pbx::forwarding::ForwardingRow;
 use crate::ports::{Rows, Table};
 use crate::security::access::{AuditRow, TokenRow, TokenSpec};
+use crate::security::tenure::NameKind;
 use crate::security::user::{
     Credential, INVITATION_MS, Inviter, NewUser, SESSION_MS, SESSIONS_MAX, USERS_MAX, UserChange,
     UserRow,
@@ -35,6 +36,44 @@ impl State {
         })
     }
 
+    /// A queue in the user's scope that was removed, or whose name was reused, after it was granted.
+    pub fn lapsed_queue<'u>(&self, user: &'u UserRow) -> Option<&'u QueueName> {
+        let tenant = &user.access.tenant;
+        let (site, tenures) = (self.site(tenant)?, self.tenures(tenant));
+        user.access.queues.iter().find(|queue| {
+            !site.queues.contains_key(*queue)
+                || !tenures.has_holder_of(NameKind::Queue, queue.as_str(), user.grant_id())
+        })
+    }
+
+    /// True if the last administrator of the cluster or of a client would give up that role. Any other `author` is an
+    /// administrator too, and remains one.
+    pub fn is_admin_lockout(
+        &self,
+        author: Option<TokenId>,
+        user: &UserRow,
+        change: &UserChange,
+    ) -> bool {
+        let is_peer =
+            |access: &TokenSpec| access.is_administrator() && access.client == user.access.client;
+        let resigns = matches!(change, UserChange::Remove | UserChange::Disable)
+            || matches!(change, UserChange::Access(new) if !is_peer(&new.access));
+        let is_own = author
+            .and_then(|id| self.tokens.get(&id))
+            .is_some_and(|row| row.is_session && row.spec.name == user.name());
+        let is_successor = |other: &UserRow| {
+            other.id != user.id
+                && is_peer(&other.access)
+                && !other.is_disabled
+                && other.credential.is_some()
+        };
+        self.has_level(3)
+            && resigns
+            && is_own
+            && user.access.is_administrator()
+            && !self.users.values().any(is_successor)
+    }
+
     pub(crate) fn add_user(&mut self, new: NewUser) -> Reply {
         let NewUser {
             mut access,
@@ -57,18 +96,12 @@ impl State {
             last_login_at: None,
             is_disabled: false,
             inviter: self.scoped_inviter(id),
-            scope_id: None,
+            regrant_id: None,
         };
         if let Err(refusal) = self.check_user(&user) {
             return Reply::Refused(refusal);
         }
-        let tenant = &user.access.tenant;
-        if let Some(extension) = &user.access.extension
-            && self.tenures(tenant).succession(extension, id).is_some()
-        {
-            self.store_forwarding(ForwardingRow::new(tenant.clone(), extension.clone()));
-            self.reset_mailbox_for_successor(&(tenant.clone(), extension.clone()));
-        }
+        self.occupy_extension(&user);
         self.event(
             "user.added",
             user.name(),
@@ -76,6 +109,20 @@ impl State {
         );
         self.users.insert(user);
         Reply::Done
+    }
+
+    /// Clears what a predecessor has left at a portal user's extension.
+    fn occupy_extension(&mut self, user: &UserRow) {
+        let tenant = &user.access.tenant;
+        if let Some(extension) = &user.access.extension
+            && self
+                .tenures(tenant)
+                .succession(extension, user.grant_id())
+                .is_some()
+        {
+            self.store_forwarding(ForwardingRow::new(tenant.clone(), extension.clone()));
+            self.reset_mailbox_for_successor(&(tenant.clone(), extension.clone()));
+        }
     }
 
     /// The author of the current command, if limited to queues.
@@ -88,20 +135,28 @@ impl State {
         user.access.validate().map_err(Rejection::Conflict)?;
         self.check_scope(&user.access)?;
         let name = user.name();
-        let conflict = match self.users.values().find(|other| other.collides_with(user)) {
+        let is_new = self
+            .users
+            .get(name)
+            .is_none_or(|stored| stored.id != user.id);
+        let mut others = self
+            .users
+            .values()
+            .filter(|other| is_new || other.name() != name);
+        let conflict = match others.find(|other| other.collides_with(user)) {
             Some(other) if other.name() == name => format!("user {name} already exists"),
             Some(_) if user.access.extension.is_some() => return Err(Rejection::Stale),
             Some(other) if other.access.agent == user.access.agent => {
                 format!("the agent already has the user {}", other.name())
             }
             Some(_) => "the agent number is already in use".to_owned(),
-            None if self.users.len() >= USERS_MAX => {
+            None if is_new && self.users.len() >= USERS_MAX => {
                 format!("the limit of {USERS_MAX} users is reached")
             }
             None if self
                 .tokens
                 .values()
-                .any(|row| row.spec.impersonates(&user.access)) =>
+                .any(|row| (is_new || !row.is_session) && row.spec.impersonates(&user.access)) =>
             {
                 format!("a token with another role or agent is named {name}")
             }
@@ -139,14 +194,14 @@ impl State {
         revision: u64,
         change: UserChange,
     ) -> Reply {
-        let Some(mut user) = self
-            .users
-            .get(name)
-            .filter(|user| user.revision == revision)
-            .cloned()
-        else {
+        let is_current = |user: &&UserRow| user.revision == revision;
+        let Some(mut user) = self.users.get(name).filter(is_current).cloned() else {
             return Reply::Refused(Rejection::Stale);
         };
+        // The API explains it, so only a concurrent change gets here.
+        if self.is_admin_lockout(self.batch.token, &user, &change) {
+            return Reply::Refused(Rejection::Stale);
+        }
         let what = match change {
             UserChange::Login {
                 hash,
@@ -168,10 +223,7 @@ impl State {
                 return Reply::Done;
             }
             UserChange::Remove => return self.remove_user(user),
-            UserChange::Access(access) => match self.set_user_access(&mut user, *access) {
-                Ok(()) => "access",
-                Err(refusal) => return Reply::Refused(refusal),
-            },
+            UserChange::Access(new) => return self.change_access(&user, *new),
             UserChange::Pin(pin) => {
                 (user.pin, user.pin_failures) = (Some(pin), None);
                 "pin"
@@ -222,31 +274,57 @@ impl State {
         Reply::Done
     }
 
-    fn set_user_access(&mut self, user: &mut UserRow, new: TokenSpec) -> Result<(), Rejection> {
-        let access = TokenSpec {
-            role: new.role,
-            is_client_admin: new.is_client_admin,
-            queues: new.queues,
-            ..user.access.clone()
+    fn change_access(&mut self, old: &UserRow, new: NewUser) -> Reply {
+        let mut user = old.clone();
+        user.access = TokenSpec {
+            name: old.access.name.clone(),
+            hash: old.access.hash,
+            ..new.access
         };
-        access.validate().map_err(Rejection::Conflict)?;
-        self.check_scope(&access)?;
-        if self
-            .tokens
-            .values()
-            .any(|row| !row.is_session && row.spec.impersonates(&access))
+        user.agent_number = new
+            .agent_number
+            .or_else(|| self.free_agent_number(&user.access));
+        if let Err(refusal) = self.check_user(&user) {
+            return Reply::Refused(refusal);
+        }
+        if user.access != old.access || self.lapsed_queue(old).is_some() {
+            self.regrant_access(old, &mut user);
+        }
+        user.revision = self.mint_id();
+        self.users.insert(user);
+        self.event("user.changed", old.name(), [("what", "access".into())]);
+        Reply::Done
+    }
+
+    /// Revokes what the previous role and scope gave. Streams, monitoring, playback links, softphones and commands in
+    /// flight all end with their session.
+    fn regrant_access(&mut self, old: &UserRow, user: &mut UserRow) {
+        self.log_out_user(old);
+        let tenant = &old.access.tenant;
+        if let Some(extension) = &old.access.extension {
+            self.vacate_extension(tenant, extension.clone());
+        }
+        let id = self.mint_id();
+        user.regrant_id = Some(id);
+        self.occupy_extension(user);
+        // The supervisor or client administrator who issued the link may still have it.
+        if old.access.agent.is_some()
+            || old.access.client.is_some() && old.access.client != user.access.client
         {
-            let name = user.name();
-            return Err(Rejection::Conflict(format!(
-                "a token with another role is named {name}: revoke it first"
-            )));
+            user.invitation = None;
         }
-        self.fence_logins(user, None);
-        if access.queues != user.access.queues {
-            user.scope_id = Some(user.revision);
+        if user.access.agent.is_none() {
+            (user.pin, user.pin_failures) = (None, None);
         }
-        user.access = access;
-        Ok(())
+        if user.access.agent != old.access.agent
+            && let Some(inviter) = &mut user.inviter
+        {
+            let (tenures, invited) = (self.tenures(tenant), inviter.first_id);
+            inviter
+                .queues
+                .retain(|queue| tenures.has_holder_of(NameKind::Queue, queue.as_str(), invited));
+            inviter.first_id = id;
+        }
     }
 
     /// Uses up the TOTP code or invitation of a login, so that no node accepts it again.

@@ -61,7 +61,7 @@ impl State {
         let user = self.users.values().find(|user| {
             user.access.tenant == key.0 && user.access.extension.as_ref() == Some(&extension)
         })?;
-        tenures.succession(&extension, user.id)
+        tenures.succession(&extension, user.grant_id())
     }
 
     /// Clears the PIN and greetings for a new portal user. Messages stay in the box for administrators, because no

@@ -15,6 +15,7 @@ use strowger_core::operations::event::event_position;
 use strowger_core::ports::RowsRead;
 use strowger_core::security::access::TokenRow;
 use strowger_core::security::tenure::{NameKind, NameTerm, Tenures};
+use strowger_core::security::user::UserRow;
 use strowger_core::site::Site;
 use strowger_core::state::State;
 use strowger_core::statistics::tally::Subject;
@@ -34,7 +35,7 @@ const LEADS_READ_MAX: usize = 1_000;
 pub struct HistoryAccess {
     tenures: Arc<Tenures>,
     reversals: Vec<ClockReversal>,
-    /// The id of the token, or of a session's user.
+    /// The id of the token, or the grant id of a session's user.
     pub(super) issued: u64,
     /// The client that controls an agent's login.
     employer: Option<ClientName>,
@@ -64,13 +65,13 @@ impl HistoryAccess {
     }
 }
 
-/// The id of a token, or the id at which a session's user was granted its scope.
+/// The id of a token, or the grant id of a session's user.
 pub(super) fn issue_id(state: &State, token: &TokenRow) -> u64 {
     let user = state
         .users
         .get(&token.spec.name)
         .filter(|_| token.is_session);
-    user.map_or(token.id.0, |user| user.scope_id.unwrap_or(user.id))
+    user.map_or(token.id.0, UserRow::grant_id)
 }
 
 /// The place among ids of the event with this key: just before those of its log entry, so that the events of a site

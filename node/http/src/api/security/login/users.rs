@@ -9,10 +9,10 @@ use axum::http::HeaderMap;
 use axum::http::uri::Authority;
 use serde_json::{Value, json};
 use strowger_api as api;
-use strowger_api::ops::UserVersionQuery;
+use strowger_api::ops::UserPrecondition;
 use strowger_core::ids::TenantId;
 use strowger_core::limits::TOKEN_NAME_BYTES;
-use strowger_core::security::access::{ADMIN, Role};
+use strowger_core::security::access::{ADMIN, Role, TokenSpec};
 use strowger_core::security::user::{Credential, INVITATION_MS, NewUser, UserChange, UserRow};
 use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
@@ -38,7 +38,10 @@ pub async fn list(reader: Reader) -> Result<Json<Vec<api::User>>, ApiError> {
 }
 
 pub async fn show(reader: Reader, Path(name): Path<String>) -> Result<Json<api::User>, ApiError> {
-    let name = credentials::normalise_name(&name);
+    find(&reader, &credentials::normalise_name(&name))
+}
+
+fn find(reader: &Reader, name: &str) -> Result<Json<api::User>, ApiError> {
     let found = reader
         .users()
         .into_iter()
@@ -107,6 +110,77 @@ pub async fn add(
     }))
 }
 
+pub async fn set(
+    reader: Reader,
+    Path(name): Path<String>,
+    Query(seen): Query<UserPrecondition>,
+    Body(edit): Body<api::UserEdit>,
+) -> Result<Json<api::User>, ApiError> {
+    let user = reader.managed_user(&name, seen.version)?;
+    reader.require_level(3, "changing a user's role or scope")?;
+    let inherits_queues = edit.queues.is_none();
+    let request = merge(view(&user, 0, reader.now()), edit);
+    let mut new = validate(request, reader.tenant(), "")?;
+    new.access.hash = user.access.hash;
+    // Dropping the queue instead could leave an empty, unrestricted scope.
+    if inherits_queues
+        && !new.access.queues.is_empty()
+        && let Some(queue) = reader.lapsed_queue(&user)
+    {
+        let what = format!("queue {queue} was removed or replaced after it was granted");
+        return Err(ApiError::new(
+            code::REFUSED,
+            what,
+            "set the user's queues too",
+        ));
+    }
+    reader.authorise_edit(&user, &new.access)?;
+    set_audit_target(&format!(
+        "{} ({}; was {})",
+        user.name(),
+        describe(&new.access),
+        describe(&user.access)
+    ));
+    reader
+        .change_user(&user, UserChange::Access(Box::new(new)))
+        .await?;
+    find(&reader, user.name())
+}
+
+/// Completes an edit with the stored values that still apply. An empty string clears a field.
+fn merge(old: api::User, edit: api::UserEdit) -> api::NewUser {
+    let pick = |new: Option<String>, old: Option<String>, applies: bool| {
+        new.or(old.filter(|_| applies))
+            .filter(|text| !text.is_empty())
+    };
+    let role = edit.role.unwrap_or(old.role);
+    let is = |wanted: Role| role == wanted.as_str();
+    let client = pick(edit.client, old.client, true);
+    let keeps_queues = client.is_none() && (is(Role::Supervisor) || is(Role::Reader));
+    api::NewUser {
+        name: old.name,
+        agent: pick(edit.agent, old.agent, is(Role::Agent)),
+        agent_number: pick(edit.agent_number, old.agent_number, is(Role::Agent)),
+        extension: pick(edit.extension, old.extension, is(Role::User)),
+        queues: edit
+            .queues
+            .or(keeps_queues.then_some(old.queues))
+            .unwrap_or_default(),
+        client,
+        role,
+    }
+}
+
+/// A role and scope, for the audit log.
+fn describe(access: &TokenSpec) -> String {
+    let mut words = vec![access.role_name().to_owned()];
+    words.extend(access.agent.iter().map(ToString::to_string));
+    words.extend(access.extension.iter().map(ToString::to_string));
+    words.extend(access.client.iter().map(|name| format!("client:{name}")));
+    words.extend(access.queues.iter().map(|name| format!("queue:{name}")));
+    words.join(" ")
+}
+
 fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<NewUser, ApiError> {
     let name = credentials::normalise_name(&request.name);
     let is_plain = name
@@ -148,79 +222,23 @@ fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<New
         client: request.client,
         days: None,
     };
-    let access = tokens::token_spec(access, tenant, secret, "see `strowger user add --help`")?;
+    let access = tokens::token_spec(access, tenant, secret, "see docs/operators/users.md")?;
     Ok(NewUser {
         access,
         agent_number: request.agent_number,
     })
 }
 
-pub async fn set(
-    reader: Reader,
-    Path(name): Path<String>,
-    Body(edit): Body<api::UserEdit>,
-) -> Result<Json<api::User>, ApiError> {
-    let user = unchanged_user(&reader, &name, edit.version)?;
-    reader.require_level(3, "changing a user's role or queues")?;
-    let old = view(&user, 0, reader.now());
-    let role = edit.role.unwrap_or_else(|| old.role.clone());
-    // The supervisor who invited an agent may know the password, so a promotion needs a new invitation.
-    if [&role, &old.role]
-        .iter()
-        .any(|role| matches!(role.as_str(), "agent" | "user"))
-    {
-        return Err(ApiError::bad_request(
-            "the roles agent and user cannot be changed or assigned",
-            "remove the user and add them again; `strowger agent set` changes an agent's queues",
-        ));
-    }
-    let queues = edit
-        .queues
-        .or((role != "admin").then_some(old.queues))
-        .unwrap_or_default();
-    set_audit_target(format!("{} ({role}) {}", old.name, queues.join(", ")).trim_end());
-    let request = api::TokenRequest {
-        role,
-        name: old.name,
-        agent: None,
-        extension: None,
-        queues,
-        client: old.client,
-        days: None,
-    };
-    let mut access = tokens::token_spec(
-        request,
-        reader.tenant(),
-        "",
-        "see `strowger user set --help`",
-    )?;
-    access.hash = user.access.hash;
-    if access != user.access {
-        reader
-            .change_user(&user, UserChange::Access(Box::new(access)))
-            .await?;
-    }
-    show(reader, Path(name)).await
-}
-
-fn unchanged_user(reader: &Reader, name: &str, version: Option<u64>) -> Result<UserRow, ApiError> {
-    let user = reader.managed_user(name)?;
-    if version.is_some_and(|version| version != user.revision) {
-        return Err(ApiError::new(
-            code::REFUSED,
-            format!("user {} was changed or replaced meanwhile", user.name()),
-            "review the user and try again",
-        ));
-    }
-    Ok(user)
-}
-
 pub async fn reset(
     reader: Reader,
     Path(name): Path<String>,
+    Query(seen): Query<UserPrecondition>,
     headers: HeaderMap,
 ) -> Result<Json<api::UserInvitation>, ApiError> {
-    let (user, secret) = (reader.managed_user(&name)?, generate_token_secret());
+    let (user, secret) = (
+        reader.managed_user(&name, seen.version)?,
+        generate_token_secret(),
+    );
     reader
         .change_user(&user, UserChange::Reset(secret_hash(&secret)))
         .await?;
@@ -232,22 +250,39 @@ pub async fn reset(
     )))
 }
 
-pub async fn logout(reader: Reader, Path(name): Path<String>) -> Result<Json<Value>, ApiError> {
-    let user = reader.managed_user(&name)?;
+pub async fn logout(
+    reader: Reader,
+    Path(name): Path<String>,
+    Query(seen): Query<UserPrecondition>,
+) -> Result<Json<Value>, ApiError> {
+    let user = reader.managed_user(&name, seen.version)?;
     reader.change_user(&user, UserChange::Logout).await?;
     Ok(Json(json!({"name": user.name()})))
 }
 
-pub async fn disable(reader: Reader, Path(name): Path<String>) -> Result<Json<Value>, ApiError> {
-    switch(&reader, &name, UserChange::Disable).await
+pub async fn disable(
+    reader: Reader,
+    Path(name): Path<String>,
+    Query(seen): Query<UserPrecondition>,
+) -> Result<Json<Value>, ApiError> {
+    switch(&reader, &name, seen.version, UserChange::Disable).await
 }
 
-pub async fn enable(reader: Reader, Path(name): Path<String>) -> Result<Json<Value>, ApiError> {
-    switch(&reader, &name, UserChange::Enable).await
+pub async fn enable(
+    reader: Reader,
+    Path(name): Path<String>,
+    Query(seen): Query<UserPrecondition>,
+) -> Result<Json<Value>, ApiError> {
+    switch(&reader, &name, seen.version, UserChange::Enable).await
 }
 
-async fn switch(reader: &Reader, name: &str, change: UserChange) -> Result<Json<Value>, ApiError> {
-    let user = reader.managed_user(name)?;
+async fn switch(
+    reader: &Reader,
+    name: &str,
+    version: Option<u64>,
+    change: UserChange,
+) -> Result<Json<Value>, ApiError> {
+    let user = reader.managed_user(name, version)?;
     reader.require_level(3, "disabling or enabling a user")?;
     reader.change_user(&user, change).await?;
     Ok(Json(json!({"name": user.name()})))
@@ -256,9 +291,9 @@ async fn switch(reader: &Reader, name: &str, change: UserChange) -> Result<Json<
 pub async fn remove(
     reader: Reader,
     Path(name): Path<String>,
-    Query(query): Query<UserVersionQuery>,
+    Query(seen): Query<UserPrecondition>,
 ) -> Result<Json<Value>, ApiError> {
-    let user = unchanged_user(&reader, &name, query.version)?;
+    let user = reader.managed_user(&name, seen.version)?;
     reader.change_user(&user, UserChange::Remove).await?;
     Ok(Json(json!({"name": user.name()})))
 }
@@ -266,9 +301,10 @@ pub async fn remove(
 pub async fn set_pin(
     reader: Reader,
     Path(name): Path<String>,
+    Query(seen): Query<UserPrecondition>,
     Body(request): Body<api::AgentPin>,
 ) -> Result<Json<api::AgentPin>, ApiError> {
-    let user = reader.managed_user(&name)?;
+    let user = reader.managed_user(&name, seen.version)?;
     store_pin(&reader, &user, request).await
 }
 
