@@ -34,6 +34,8 @@ pub struct Client {
     attached: Arc<AtomicUsize>,
     /// How long it waits for what it reads, if that is not as long as usual.
     patience: Option<Duration>,
+    /// The percent-encoded audit reason of its writes.
+    reason: Option<String>,
 }
 
 /// An attempt that got no answer.
@@ -53,6 +55,7 @@ impl Client {
             nodes: Arc::new(RwLock::new(access.endpoints.clone())),
             access: Arc::new(access),
             attached: Arc::new(AtomicUsize::new(0)),
+            reason: None,
             patience: None,
         })
     }
@@ -67,6 +70,7 @@ impl Client {
             nodes: Arc::clone(&self.nodes),
             access: Arc::clone(&self.access),
             attached: Arc::new(AtomicUsize::new(self.attached())),
+            reason: self.reason.clone(),
             patience: None,
         })
     }
@@ -75,6 +79,12 @@ impl Client {
     pub fn with_read_timeout(self, timeout: Duration) -> Self {
         let patience = Some(timeout);
         Self { patience, ..self }
+    }
+
+    /// The same client, whose writes carry a reason for the audit log.
+    pub fn with_reason(self, reason: Option<&str>) -> Self {
+        let reason = reason.map(ops::percent_encode);
+        Self { reason, ..self }
     }
 
     /// Addresses and credentials of the nodes.
@@ -321,14 +331,22 @@ impl Client {
     ) -> Result<(u16, String), Missed> {
         let url = endpoint.url(path);
         let bearer = self.access.token.as_ref().map(Token::header);
+        let reason = self.reason.clone().filter(|_| method != "GET");
+        let headers = [
+            ("Authorization", bearer),
+            (strowger_api::REASON_HEADER, reason),
+        ];
+        let headers = headers
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, value?)));
         let answer = match body.filter(|_| !matches!(method, "GET" | "DELETE")) {
             None => {
                 let mut request = match method {
                     "DELETE" => self.agent.delete(&url),
                     _ => self.agent.get(&url),
                 };
-                if let Some(bearer) = &bearer {
-                    request = request.header("Authorization", bearer);
+                for (name, value) in headers {
+                    request = request.header(name, value);
                 }
                 if self.patience.is_some() {
                     request = request.config().timeout_global(self.patience).build();
@@ -341,8 +359,8 @@ impl Client {
                     "PATCH" => self.agent.patch(&url),
                     _ => self.agent.post(&url),
                 };
-                if let Some(bearer) = &bearer {
-                    request = request.header("Authorization", bearer);
+                for (name, value) in headers {
+                    request = request.header(name, value);
                 }
                 let (media_type, bytes) = body.encode().map_err(|error| Missed {
                     why: error.to_string(),

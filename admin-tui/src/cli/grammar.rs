@@ -1,6 +1,7 @@
-//! The rules that all commands share, applied to the whole clap tree: option spellings, verb synonyms and periods.
+//! The rules that all commands share, applied to the whole clap tree: option spellings, verb synonyms, periods and reasons.
 
 pub mod period;
+pub mod reason;
 #[cfg(test)]
 mod tests;
 
@@ -16,9 +17,13 @@ pub fn apply(command: Command) -> Command {
         .into_iter()
         .filter(|(_, synonym)| command.find_subcommand(synonym).is_none())
         .collect();
+    let noun = command.get_name().to_owned();
     period::add_options(command.mut_args(|arg| respell(arg, has_limit))).mut_subcommands(|verb| {
         let synonym = free.iter().find(|(name, _)| verb.get_name() == *name);
-        apply(verb.aliases(synonym.map(|(_, synonym)| *synonym)))
+        reason::add_option(
+            &noun,
+            apply(verb.aliases(synonym.map(|(_, synonym)| *synonym))),
+        )
     })
 }
 

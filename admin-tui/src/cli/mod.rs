@@ -123,7 +123,8 @@ fn run(mut args: Args, line: &[OsString], matches: &ArgMatches) -> Result<Exit, 
     }
     let client = OnceCell::new();
     let done = carry_out(args.verb, (output, &given), || {
-        let session = session(&api, &given, (output, timeout))?;
+        let mut session = session(&api, &given, (output, timeout))?;
+        session.client = session.client.with_reason(grammar::reason::value(matches));
         let _ = client.set(session.client.clone());
         Ok(session)
     });

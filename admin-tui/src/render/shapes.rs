@@ -737,8 +737,8 @@ shapes! {
         csv ["token" "was_used"];
     /// A command in the audit trail.
     AUDIT: ["AT" "at", "BY" "by", "ACTION" "what", "TARGET" "on", "OUTCOME" "outcome",
-        "ERROR" "error"],
-        csv ["cursor" "at" "by" "token" "what" "on" "outcome" "error"];
+        "ERROR" "error", "REASON" "reason"],
+        csv ["cursor" "at" "by" "token" "what" "on" "outcome" "error" "reason"];
     /// A check of `doctor`.
     CHECK: ["CHECK" "check", "RESULT" "result", "DETAIL" "detail"],
         csv ["check" "result" "detail"];

@@ -3,6 +3,9 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+/// The request header with a reason for the audit log, as percent-encoded UTF-8.
+pub const REASON_HEADER: &str = "strowger-reason";
+
 /// An access token, without its secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Token {
@@ -97,4 +100,7 @@ pub struct AuditEntry {
     pub outcome: String,
     /// Why it was rejected, or the error code of a failed query.
     pub error: Option<String>,
+    /// The author's reason, from the `Strowger-Reason` header.
+    #[serde(default)]
+    pub reason: Option<String>,
 }

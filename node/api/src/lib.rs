@@ -75,7 +75,7 @@ mod wording;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-pub use self::access::{AdminToken, AuditEntry, NewToken, Token, TokenRequest};
+pub use self::access::{AdminToken, AuditEntry, NewToken, REASON_HEADER, Token, TokenRequest};
 pub use self::actors::Actor;
 pub use self::alarms::Alarm;
 pub use self::blocklist::{BlockedCaller, NewBlock};

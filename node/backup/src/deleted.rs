@@ -179,6 +179,7 @@ mod tests {
                 what: what.to_owned(),
                 on: on.to_owned(),
                 refused: refused.map(str::to_owned),
+                reason: None,
             };
             deletions.visit_audit(5, &mint(index, 0).to_be_bytes(), &encode_row(&row));
         }

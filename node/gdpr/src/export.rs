@@ -520,7 +520,7 @@ impl<'a> Dossier<'a> {
             }
             Table::Audit => {
                 let row: AuditRow = decode_row(stored)?;
-                json!({ "at": row.at.rfc3339(), "what": row.what, "on": row.on, "refused": row.refused })
+                json!({ "at": row.at.rfc3339(), "what": row.what, "on": row.on, "refused": row.refused, "reason": row.reason })
             }
             Table::Message => {
                 let row: VoicemailRow = decode_row(stored)?;

@@ -226,6 +226,7 @@ impl Run {
             what: "site set".to_owned(),
             on: String::new(),
             command,
+            reason: None,
         };
         assert_eq!(
             self.world.propose(Command::Given(given)),

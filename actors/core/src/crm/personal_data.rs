@@ -672,12 +672,12 @@ impl<'a> SubjectScanner<'a> {
         let Some(mut row) = decode_row::<AuditRow>(value) else {
             return ErasureAction::Stays;
         };
-        row.refused = row
-            .refused
-            .map(|text| self.redact_mentions(&text).unwrap_or(text));
+        let redact = |text: String| self.redact_mentions(&text).unwrap_or(text);
+        row.refused = row.refused.map(redact);
+        row.reason = row.reason.map(redact);
         // Other things, such as queues and agents, may have the same id or name.
         let is_of_customers = row.what.contains("customer");
-        let texts = [Some(&mut row.on), row.refused.as_mut()];
+        let texts = [Some(&mut row.on), row.refused.as_mut(), row.reason.as_mut()];
         for text in texts.into_iter().flatten() {
             let mut changed = self.without(text);
             if is_of_customers {
@@ -750,9 +750,18 @@ mod tests {
             what: what.to_owned(),
             on: on.to_owned(),
             refused: None,
+            reason: None,
         };
         let fate = |row: &AuditRow| traces.action_for(&NoRows, Table::Audit, &[], &encode_row(row));
         assert_eq!(fate(&deed("queue edit", "Anna")), ErasureAction::Stays);
+        let explained = |reason: &str| AuditRow {
+            reason: Some(reason.to_owned()),
+            ..deed("customer edit", "")
+        };
+        assert_eq!(
+            fate(&explained("Anna asked")),
+            ErasureAction::Becomes(encode_row(&explained("[erased] asked")))
+        );
         let wanted = encode_row(&deed("customer list", "[erased]"));
         assert_eq!(
             fate(&deed("customer list", "Anna")),

@@ -32,6 +32,8 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("Site.routed_networks", 3),
     ("AskSpec.accept", 3),
     ("AttachmentRow.hash", 3),
+    ("AuditRow.reason", 3),
+    ("Given.reason", 3),
     ("Binding.token", 3),
     ("BotReport.error", 3),
     ("CallArrived.received_at", 3),

@@ -218,4 +218,7 @@ pub struct AuditRow {
     pub on: String,
     /// Why it was refused; `None` when it was done.
     pub refused: Option<String>,
+    /// The author's reason for the change.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub reason: Option<String>,
 }

@@ -504,6 +504,9 @@ pub struct AuthoredCommand {
     pub on: String,
     /// The command.
     pub command: Box<Command>,
+    /// The author's reason for the change.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub reason: Option<String>,
 }
 
 /// Failed logins of one source.

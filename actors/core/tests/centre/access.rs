@@ -45,6 +45,7 @@ fn give(world: &mut World, author: Author, command: Command) -> Reply {
         what: "agent pause".to_string(),
         on: String::new(),
         command: Box::new(command),
+        reason: None,
     }))
 }
 
@@ -135,6 +136,7 @@ fn revoked_token_gives_no_command_from_its_revocation_on() {
         what: String::new(),
         on: String::new(),
         command: Box::new(pause("amy")),
+        reason: None,
     });
     let replies = world.propose_all(&[revoke.clone(), late]);
     assert_eq!(
@@ -189,6 +191,7 @@ fn a_level_cannot_be_raised_by_a_person() {
         what: String::new(),
         on: String::new(),
         command: Box::new(Command::Tick),
+        reason: None,
     });
     for command in [Command::Raise { level: 1 }, inner] {
         let reply = give(&mut world, ADMIN, command);
@@ -271,6 +274,7 @@ fn audit_trail_is_kept_as_long_as_records() {
         what: "ü".repeat(AUDIT_TEXT_BYTES),
         on: "x".repeat(10 * AUDIT_TEXT_BYTES),
         command: Box::new(Command::Tick),
+        reason: None,
     });
     world.propose(long);
     let entry = trail(&world).pop().expect("noted");

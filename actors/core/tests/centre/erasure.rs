@@ -219,6 +219,7 @@ fn no_row_names_somebody_who_was_erased() {
             tenant: tenant(),
             change: edit,
         }),
+        reason: None,
     }));
     let sold = RecordContent {
         kind: "purchase".into(),

@@ -78,6 +78,7 @@ fn give(world: &mut World, author: Author, action: Action) -> Reply {
         what: "call listen".to_string(),
         on: String::new(),
         command: Box::new(act),
+        reason: None,
     }))
 }
 

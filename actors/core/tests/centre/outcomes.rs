@@ -307,6 +307,7 @@ fn last_note_holds_and_fills_no_trail() {
                 tenant: tenant(),
                 action: noted(call, text),
             }),
+            reason: None,
         });
         assert_eq!(world.propose(given), Reply::Done);
     };

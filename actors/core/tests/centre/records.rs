@@ -119,6 +119,7 @@ fn history_says_what_a_customer_was_and_who_wrote_it() {
         what: "customer edit".to_owned(),
         on: "lee".to_owned(),
         command: Box::new(command),
+        reason: None,
     }));
     let all = history(&world, &HistorySubject::Customer("lee".into()));
     let told: Vec<_> = all.iter().map(|one| (one.number, one.by.label())).collect();

@@ -120,6 +120,7 @@ fn give(world: &mut World, author: Author, change: ReviewChange) -> Option<Revie
         what: "review".to_owned(),
         on: String::new(),
         command,
+        reason: None,
     })) {
         Reply::Review(id) => Some(id),
         _ => None,

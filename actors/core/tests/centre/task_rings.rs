@@ -83,6 +83,7 @@ fn only_the_agent_who_asks_need_not_pick_up() {
             what: "task next".to_owned(),
             on: String::new(),
             command: Box::new(next(false)),
+            reason: None,
         }));
         let call = world.row(call_of(&reply));
         assert_eq!(call.requests_auto_answer(), answers, "{role:?}");

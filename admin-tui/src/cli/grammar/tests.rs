@@ -139,3 +139,23 @@ fn invalid_periods_are_explained() {
         assert!(found.contains(error), "{line}: {found}");
     }
 }
+
+#[test]
+fn changes_take_an_audit_reason() {
+    for (line, expected) in [
+        ("queue set main ring_s=20", Some(true)),
+        ("user disable sue", Some(true)),
+        ("user set sue --all-queues", Some(true)),
+        ("campaign pause spring", Some(true)),
+        ("agent pause a1", Some(false)),
+        ("user list", None),
+    ] {
+        let line = format!("strowger {line} --reason x");
+        let matches = help::command().try_get_matches_from(line.split(' ')).ok();
+        assert_eq!(
+            matches.map(|one| reason::value(&one) == Some("x")),
+            expected,
+            "{line}"
+        );
+    }
+}

@@ -158,7 +158,7 @@ fn add_custom(document: &mut Document, rows: &dyn RowsRead, row: &dyn Any) {
             document.add_number(&attempt.number.to_string());
         }
     } else if let Some(row) = row.downcast_ref::<AuditRow>() {
-        for text in row.refused.iter().chain([&row.on]) {
+        for text in row.refused.iter().chain(&row.reason).chain([&row.on]) {
             document.add_all(Field::Word, audit_words(text));
         }
     } else if let Some(row) = row.downcast_ref::<Version>() {

@@ -6,7 +6,7 @@ mod declaration;
 mod request;
 
 pub use self::declaration::*;
-pub use self::request::{Request, percent_encode};
+pub use self::request::{Request, percent_decode, percent_encode};
 
 macro_rules! domains {
     ($($domain:ident),*) => {

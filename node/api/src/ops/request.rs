@@ -114,3 +114,8 @@ pub fn percent_encode(text: &str) -> String {
         .remove(b'~');
     utf8_percent_encode(text, RESERVED).to_string()
 }
+
+/// Reverses [`percent_encode`]; `None` unless the result is UTF-8.
+pub fn percent_decode(bytes: &[u8]) -> Option<String> {
+    String::from_utf8(percent_encoding::percent_decode(bytes).collect()).ok()
+}

@@ -103,7 +103,7 @@ operations! {
         "token renew-admin" [No, No, No], Standard + Essential, errors [503], ui [Secret("token"), Destructive];
     /// Lists audit log entries, newest first.
     audit(): GET "/v1/audit" query(AuditQuery) -> [AuditEntry],
-        "audit" [No, No, No], Standard, errors [400], ui [Title("Audit log"), Fields("at by what on outcome error")];
+        "audit" [No, No, No], Standard, errors [400], ui [Title("Audit log"), Fields("at by what on outcome reason error")];
     /// List security findings in the site configuration and tokens.
     audit_findings(): GET "/v1/audit/findings" -> [AuditFinding],
         "audit findings" [No, No, No], Standard, ui [Title("Security findings")];

@@ -11,6 +11,7 @@ use axum::http::{HeaderMap, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use strowger_api::ops;
+use strowger_core::limits::AUDIT_TEXT_BYTES;
 use strowger_core::security::access::{Author, Role};
 use strowger_core::site::PrivacyLevel;
 use strowger_platform::masking::Mask;
@@ -104,7 +105,27 @@ async fn permit(
         .collect();
     let path = request.extensions().get::<MatchedPath>();
     let path = path.map_or(request.uri().path(), MatchedPath::as_str);
-    context.permit(bearer, (request.method().as_str(), path), &named)
+    let action = context.permit(bearer, (request.method().as_str(), path), &named)?;
+    let reason = audit_reason(request.headers())?;
+    if reason.is_some() {
+        context.require_level(3, "a reason in the audit log")?;
+    }
+    Ok(AuditedAction { reason, ..action })
+}
+
+fn audit_reason(headers: &HeaderMap) -> Result<Option<String>, ApiError> {
+    let Some(value) = headers.get(strowger_api::REASON_HEADER) else {
+        return Ok(None);
+    };
+    match ops::percent_decode(value.as_bytes()) {
+        Some(text) if text.len() <= AUDIT_TEXT_BYTES && !text.contains(char::is_control) => {
+            Ok(Some(text.trim().to_owned()).filter(|text| !text.is_empty()))
+        }
+        _ => Err(ApiError::bad_request(
+            "invalid reason",
+            &format!("use one line of at most {AUDIT_TEXT_BYTES} bytes of UTF-8"),
+        )),
+    }
 }
 
 /// True when the Host header names this node by an address or as `localhost`. If it has a name,
@@ -144,6 +165,19 @@ fn offered_token(headers: &HeaderMap) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_reason_is_one_bounded_line() {
+        let parse = |value: &str| {
+            let mut headers = HeaderMap::new();
+            headers.insert(strowger_api::REASON_HEADER, value.parse().expect("a value"));
+            audit_reason(&headers).ok()
+        };
+        assert_eq!(parse("%E7%8E%8B left"), Some(Some("王 left".to_owned())));
+        for invalid in ["a%0Ab", "%FF", &"x".repeat(AUDIT_TEXT_BYTES + 1)] {
+            assert_eq!(parse(invalid), None);
+        }
+    }
 
     #[test]
     fn token_comes_from_a_header_or_an_offered_protocol() {

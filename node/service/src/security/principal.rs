@@ -63,6 +63,8 @@ pub struct AuditedAction {
     pub what: String,
     /// The thing concerned.
     pub on: String,
+    /// The author's reason.
+    pub reason: Option<String>,
 }
 
 /// A request that is being answered.
@@ -154,12 +156,13 @@ pub fn spawn_with_principal<T: Send + 'static>(
 /// The command with its author, if it is proposed within a request.
 pub fn with_author(command: &Command) -> Cow<'_, Command> {
     let given = PRESENT.try_with(|present| {
-        let AuditedAction { what, on } = present.deed.borrow().clone();
+        let AuditedAction { what, on, reason } = present.deed.borrow().clone();
         Command::Given(AuthoredCommand {
             author: present.bearer.author,
             what,
             on,
             command: Box::new(command.clone()),
+            reason,
         })
     });
     given.map_or(Cow::Borrowed(command), Cow::Owned)
@@ -295,6 +298,7 @@ impl NodeContext {
         Ok(AuditedAction {
             what: first.map_or_else(|| format!("{method} {path}"), |one| one.name.to_owned()),
             on: on.join(" "),
+            reason: None,
         })
     }
 
@@ -341,12 +345,11 @@ impl NodeContext {
         });
         self.permit_resources(&bearer, judged)?;
         let on: Vec<&str> = subjects.iter().map(|(_, value)| *value).collect();
-        let deed = AuditedAction {
-            what: name.to_owned(),
-            on: on.join(" "),
-        };
         // The bearer was found above, so there is a present request.
-        let _ = PRESENT.try_with(|present| present.deed.replace(deed));
+        let _ = PRESENT.try_with(|present| {
+            let mut deed = present.deed.borrow_mut();
+            (deed.what, deed.on) = (name.to_owned(), on.join(" "));
+        });
         Ok(())
     }
 

@@ -53,6 +53,7 @@ pub fn request(sim: &Sim) {
                 key: if has_key { Vec::new() } else { vec![1] },
                 ..EraseRequest::default()
             }))),
+            reason: None,
         }))
     });
 }

@@ -398,6 +398,7 @@ impl State {
             what: String::from("call listen ended"),
             on: truncate_for_audit(on),
             refused: None,
+            reason: None,
         };
         let key = self.mint_id();
         self.batch.audits.push((key, row));

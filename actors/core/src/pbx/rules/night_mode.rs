@@ -38,6 +38,7 @@ impl State {
             refused: change
                 .is_none()
                 .then(|| String::from("not in night_extensions")),
+            reason: None,
         };
         let audit_id = self.mint_id();
         self.batch.audits.push((audit_id, audit));

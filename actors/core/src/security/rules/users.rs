@@ -421,6 +421,7 @@ impl State {
             what: "login".to_owned(),
             on: source,
             refused: session.is_none().then(|| "invalid credentials".to_owned()),
+            reason: None,
         };
         let key = self.mint_id().to_be_bytes();
         self.writer(rows).put(Table::Audit, &key, &row);

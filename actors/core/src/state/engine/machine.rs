@@ -966,6 +966,7 @@ impl State {
                 what: truncate_for_audit(given.what),
                 on: truncate_for_audit(on),
                 refused,
+                reason: given.reason.map(truncate_for_audit),
             };
             let key = self.mint_id().to_be_bytes();
             self.writer(rows).put(Table::Audit, &key, &row);

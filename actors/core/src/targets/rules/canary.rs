@@ -215,6 +215,7 @@ impl State {
                 what: "canary rollback".to_owned(),
                 on: truncate_for_audit(format!("{}: {}", key.1, rollback.reason)),
                 refused: None,
+                reason: None,
             };
             let id = self.mint_id();
             self.batch.audits.push((id, entry));

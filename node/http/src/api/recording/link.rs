@@ -24,6 +24,7 @@ pub async fn open(
     let deed = AuditedAction {
         what: "recording link opened".to_owned(),
         on: recording.clone(),
+        reason: None,
     };
     let answering = async {
         let reader = Reader::new(context)?;

@@ -82,5 +82,6 @@ fn shown(key: &[u8], row: AuditRow) -> api::AuditEntry {
         on: row.on,
         outcome: outcome.to_owned(),
         error,
+        reason: row.reason,
     }
 }

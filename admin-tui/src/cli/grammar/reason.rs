@@ -1,0 +1,37 @@
+//! `--reason` on every command that makes an audited change. The client sends it as a header, so no verb handles it.
+
+use clap::{Arg, ArgMatches, Command};
+
+use super::option;
+
+const ID: &str = "added_reason";
+
+/// The verbs that change something, whatever their noun.
+const MUTATING: &str = "acknowledge activate add add-agent apply assign barge calibrate call cancel close comment complete \
+    confirm convert dial disable discard dismiss dnd drain enable end erase extend follow follow-me forward hangup \
+    help-seen hold import install invite join keep lead link listen logout mark merge message note off offer on open park pause \
+    pending pin prefer prioritize readdress ready rebuild reconnect record recycle release remove remove-agent renew \
+    renew-admin reopen reply request resend reset reset-password reset-pin restart resume retire retry revoke rollback \
+    rotate score secret send set sign-in sign-out snooze spam start step take-over transfer undo undrain unkeep whisper";
+
+/// Adds the option, unless the verb stores a reason of its own.
+pub(super) fn add_option(noun: &str, verb: Command) -> Command {
+    let is_mutating = noun != "strowger" && MUTATING.split(' ').any(|name| name == verb.get_name());
+    if !is_mutating || option(&verb, "reason").is_some() {
+        return verb;
+    }
+    verb.arg(
+        Arg::new(ID)
+            .long("reason")
+            .value_name("TEXT")
+            .help("Reason for the audit log"),
+    )
+}
+
+/// The value of the added option.
+pub fn value(matches: &ArgMatches) -> Option<&str> {
+    match matches.subcommand() {
+        Some((_, inner)) => value(inner),
+        None => matches.try_get_one::<String>(ID).ok()?.map(String::as_str),
+    }
+}
