@@ -246,18 +246,27 @@ pub(super) fn end_dry_run(
     table: &Table,
     rejects: Rejects,
 ) -> Result<Exit, Failure> {
+    end_dry_run_with(session, table, rejects, json!({}))
+}
+
+/// The same, with an importer's own counts in the JSON object.
+pub(super) fn end_dry_run_with(
+    session: &Session,
+    table: &Table,
+    rejects: Rejects,
+    mut result: Value,
+) -> Result<Exit, Failure> {
     let rows = table.row_count;
     let (valid, rejected) = (rows.saturating_sub(rejects.count()), rejects.count());
+    result["dry_run"] = json!(true);
+    for (field, count) in [("rows", rows), ("valid", valid), ("rejected", rejected)] {
+        result[field] = json!(count);
+    }
     match session.output {
         Output::Table => session.print(&format!(
             "dry run, nothing changed: {rows} rows, {valid} valid, {rejected} rejected\n"
         )),
-        Output::Json | Output::Csv => print_result(
-            session,
-            table,
-            &shape::DRY_RUN,
-            json!({"dry_run": true, "rows": rows, "valid": valid, "rejected": rejected}),
-        ),
+        Output::Json | Output::Csv => print_result(session, table, &shape::DRY_RUN, result),
     }?;
     rejects.finish()
 }

@@ -194,7 +194,7 @@ pub use self::targets::{Canary, CanaryResult, KpiTarget, TargetDay};
 pub use self::tasks::{
     Campaign, CampaignDryRun, CampaignPerson, CampaignRound, CreateTaskRequest, DeskCampaign,
     DeskCampaignLead, DeskTask, DeskTasks, NextCall, OptOut, OptOutRequest, Task, TaskAttempt,
-    TaskEdit, TaskLine, TaskPage, TaskUpload, TasksImported,
+    TaskEdit, TaskLine, TaskPage, TaskPreview, TaskUpload, TasksImported,
 };
 pub use self::training::{NewTrainingCall, TrainingCall, TrainingTotals};
 pub use self::transcripts::{Transcript, TranscriptPage, TranscriptSegment};

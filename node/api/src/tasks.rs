@@ -284,6 +284,22 @@ pub struct TaskUpload {
     pub settings: Option<super::LeadListEdit>,
 }
 
+/// The uploads of an import to preview.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct TaskPreview {
+    /// The lead list; omitted for `task import`.
+    pub list: Option<String>,
+    /// At most 100, with 10,000 rows in all. Each sees the effects of the earlier ones.
+    pub uploads: Vec<TaskUpload>,
+}
+
+impl TaskPreview {
+    /// Rows per request; the node holds their leads in memory.
+    pub const ROWS_MAX: usize = 10_000;
+    /// Uploads per request.
+    pub const UPLOADS_MAX: usize = 100;
+}
+
 /// A call list row.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct TaskLine {

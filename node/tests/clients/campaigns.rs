@@ -162,3 +162,39 @@ async fn a_reused_name_does_not_inherit_another_clients_leads() {
     assert_eq!(paused.0, 200, "{}", paused.1);
     bench.context.stop.cancel();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_preview_equals_the_import_and_stores_nothing() {
+    let bench = Bench::for_two(MORE, &[]).await;
+    let post = async |path: &str, body: &Value| {
+        let (status, result, text) = bench
+            .ask("POST", &format!("/v1/campaigns/strict/{path}"), Some(body))
+            .await;
+        assert_eq!(status, 200, "{text}");
+        result
+    };
+    let upload = |treatment: &str, people: &[u8]| {
+        let row = |n: &u8| json!({"line": n, "number": format!("+49302312577{n}"), "lead": {"treatment": treatment}});
+        json!({"rows": people.iter().map(row).collect::<Vec<_>>()})
+    };
+    post("lists/old/leads", &upload("finished", &[1])).await;
+    post("lists/old/leads", &upload("dial", &[2, 3])).await;
+    let uploads = [
+        upload("dnc", &[3]),
+        upload("dial", &[1, 2, 3, 4, 4]),
+        upload("dial", &[4]),
+    ];
+    let preview = post(
+        "import-preview",
+        &json!({"list": "new", "uploads": uploads}),
+    )
+    .await;
+    assert_eq!(
+        ["reached", "known", "dnc", "made"].map(|count| preview[1][count].clone()),
+        [1, 2, 1, 1]
+    );
+    for (index, upload) in uploads.iter().enumerate() {
+        assert_eq!(post("lists/new/leads", upload).await, preview[index]);
+    }
+    bench.context.stop.cancel();
+}

@@ -343,6 +343,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "state/check",
             "state/engine/dry_run",
             "state/engine/entry",
+            "state/engine/lead_preview",
             "state/engine/machine",
         ],
     ),

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde_json::json;
 use strowger_api::{
     Campaign, CustomerReject, ImportCheck, LeadListEdit, LeadTreatment, OptOutRequest, TaskLine,
-    TaskUpload, TasksImported, ops,
+    TaskPreview, TaskUpload, TasksImported, ops,
 };
 use strowger_table::lead_status::treatment_of;
 use strowger_table::{Row, cell, fold};
@@ -23,6 +23,9 @@ use crate::text::sanitise;
 
 /// Distinct unknown statuses that are listed.
 const STATUSES_LISTED: usize = 100;
+
+/// Half of a node's body limit, which leaves room for the batch that exceeds it.
+const PREVIEW_BYTES: usize = 8 << 20;
 
 /// A lead file to import.
 #[derive(Debug, clap::Args)]
@@ -69,6 +72,17 @@ fn status_rule(text: &str) -> Result<(String, LeadTreatment), &'static str> {
     Ok((fold(status), treatment))
 }
 
+/// The uploads of a dry run. They are sent together, so that rows are compared with each other too.
+#[derive(Default)]
+struct Preview {
+    settings: Option<LeadListEdit>,
+    uploads: Vec<TaskUpload>,
+    /// The file's rows in each upload; `None` for the marks of another sheet, which are not counted.
+    sources: Vec<Option<Vec<Row>>>,
+    bytes: usize,
+    requests: usize,
+}
+
 struct Import<'a> {
     session: &'a Session,
     args: &'a ImportArgs,
@@ -84,6 +98,8 @@ struct Import<'a> {
     warnings: usize,
     /// Marked rows of other sheets whose numbers are invalid.
     lost_marks: usize,
+    /// Set for a dry run from feature level 3.
+    preview: Option<Preview>,
 }
 
 /// Imports the file into a list with these settings, or else into the default list.
@@ -126,13 +142,16 @@ pub(super) fn run(
         unknown: BTreeMap::new(),
         warnings: 0,
         lost_marks: 0,
+        preview: (args.table.dry_run && has_lists).then(Preview::default),
     };
     if !has_lists {
         note!(
             "warning: below feature level 3, columns and alternate numbers are not stored, and finished people are not skipped"
         );
     }
-    if settings.is_some() {
+    if let Some(preview) = &mut import.preview {
+        preview.settings = settings;
+    } else if settings.is_some() {
         import.send(Vec::new(), settings)?;
     }
     for sheet in &other_sheets {
@@ -142,6 +161,7 @@ pub(super) fn run(
         .each_batch(&file.table, |rows| import.send_rows(rows, true))?;
     args.table
         .each_batch(&file.table, |rows| import.send_rows(rows, false))?;
+    import.flush_preview()?;
     import.finish()
 }
 
@@ -172,6 +192,9 @@ impl Import<'_> {
             }
             count += lines.len().saturating_sub(invalid.len());
             self.lost_marks += invalid.len();
+            if self.preview.is_some() {
+                return self.queue_preview(lines, None);
+            }
             self.send(lines, None).map(drop)
         })?;
         if count > 0 {
@@ -219,7 +242,79 @@ impl Import<'_> {
                 reason,
             }));
         }
+        if self.preview.is_some() {
+            // A malformed row may be sent for its mark, but is rejected only once.
+            self.rejects.add_listed(rows, &failed);
+            let is_sent = |row: &&Row| {
+                row.error.is_none()
+                    && lines
+                        .binary_search_by_key(&row.line, |sent| sent.line)
+                        .is_ok()
+            };
+            let sources = rows.iter().filter(is_sent).cloned().collect();
+            return self.queue_preview(lines, Some(sources));
+        }
         let done = self.send(lines, None)?;
+        self.tally(rows, done, failed);
+        Ok(())
+    }
+
+    fn queue_preview(
+        &mut self,
+        rows: Vec<TaskLine>,
+        sources: Option<Vec<Row>>,
+    ) -> Result<(), Failure> {
+        if rows.is_empty() {
+            return Ok(());
+        }
+        let is_full = self.preview.as_ref().is_some_and(|preview| {
+            let queued: usize = preview.uploads.iter().map(|upload| upload.rows.len()).sum();
+            queued + rows.len() > TaskPreview::ROWS_MAX
+                || preview.uploads.len() == TaskPreview::UPLOADS_MAX
+                || preview.bytes > PREVIEW_BYTES
+        });
+        if is_full {
+            self.flush_preview()?;
+        }
+        if let Some(preview) = &mut self.preview {
+            let upload = TaskUpload {
+                rows,
+                recycle: self.args.recycle,
+                columns: self.file.headings(),
+                settings: preview.settings.clone(),
+            };
+            preview.bytes += serde_json::to_vec(&upload).map_or(0, |json| json.len());
+            preview.uploads.push(upload);
+            preview.sources.push(sources);
+        }
+        Ok(())
+    }
+
+    fn flush_preview(&mut self) -> Result<(), Failure> {
+        let Some(preview) = &mut self.preview else {
+            return Ok(());
+        };
+        (preview.bytes, preview.requests) = (0, preview.requests + 1);
+        if preview.requests == 2 {
+            note!(
+                "warning: this file is previewed in parts; a duplicate of a row in another part counts as new"
+            );
+        }
+        let sources = std::mem::take(&mut preview.sources);
+        let body = TaskPreview {
+            list: self.list.map(str::to_owned),
+            uploads: std::mem::take(&mut preview.uploads),
+        };
+        let results = table::send(self.session, &ops::task_preview(&self.args.campaign), &body)?;
+        for (rows, done) in sources.into_iter().zip(results) {
+            if let Some(rows) = rows {
+                self.tally(&rows, done, Vec::new());
+            }
+        }
+        Ok(())
+    }
+
+    fn tally(&mut self, rows: &[Row], done: TasksImported, mut failed: Vec<CustomerReject>) {
         let total = &mut self.total;
         total.made += done.made;
         total.known += done.known;
@@ -244,7 +339,6 @@ impl Import<'_> {
         if self.session.output != Output::Table {
             total.rejects.extend(failed);
         }
-        Ok(())
     }
 
     /// A rejected do-not-call row becomes no lead, unless its ID has to be remembered.
@@ -411,8 +505,17 @@ impl Import<'_> {
         } = self.total;
         let closed = format!("{finished} finished by status, {dnc} do-not-call");
         if self.args.table.dry_run {
-            note!("{closed}");
-            return table::end_dry_run(self.session, &self.file.table, self.rejects);
+            let mut counts = json!({});
+            if self.preview.is_none() {
+                note!("{closed}");
+            } else if self.session.output == Output::Json {
+                counts = json!({"made": made, "known": known, "reached": reached, "finished": finished, "dnc": dnc, "updated": updated});
+            } else {
+                note!(
+                    "{made} new leads, {known} duplicates, {reached} already finished, {closed}, {updated} updated"
+                );
+            }
+            return table::end_dry_run_with(self.session, &self.file.table, self.rejects, counts);
         }
         if self.session.output == Output::Table {
             let added = match self.list {

@@ -8,6 +8,8 @@ use strowger_core::outbound::list::LeadList;
 use strowger_core::outbound::task::{Task, keys, tasks_by_index};
 use strowger_core::ports::Table;
 use strowger_core::site::Site;
+use strowger_core::state::command::{LeadBatch, LeadsImported};
+use strowger_core::state::engine::lead_preview::LeadPreview;
 
 use super::Reader;
 use crate::crm::customers::read_blocking;
@@ -40,6 +42,27 @@ impl Reader {
             list
         })
         .await
+    }
+
+    /// Starts the preview of an import into a campaign in scope.
+    pub fn lead_preview(&self, campaign: &CampaignName) -> LeadPreview {
+        let (tenant, now) = (self.tenant(), self.now());
+        LeadPreview::new(&self.state(), tenant, campaign, now)
+    }
+
+    /// Adds a batch to a preview.
+    pub async fn preview_leads(
+        &self,
+        mut preview: LeadPreview,
+        batch: LeadBatch,
+    ) -> Result<(LeadPreview, LeadsImported), ApiError> {
+        let result = self.blocking(move |reader| {
+            let done = preview.preview_batch(reader.rows(), batch);
+            done.map(|done| (preview, done))
+        });
+        result
+            .await?
+            .map_err(|refusal| ApiError::from_rejection(&refusal))
     }
 
     /// Renders a campaign's compliance report. Blocks.

@@ -7,6 +7,7 @@ pub mod dry_run;
 pub(crate) mod entry;
 pub(crate) mod isolation;
 pub mod journal;
+pub mod lead_preview;
 pub mod machine;
 pub(crate) mod rows;
 pub(crate) mod shared;

@@ -11,6 +11,7 @@ use strowger_core::state::command::{
     CrmChange, LeadAction, LeadBatch, LeadsImported, NewLead, Rejection, Reply, TaskBatch,
     TaskChange, TaskReply,
 };
+use strowger_core::state::engine::lead_preview::LeadPreview;
 use strowger_platform::fault::code;
 use strowger_service::commit::{outcome_unknown, unexpected_reply};
 use strowger_service::crm::customers::invalid_body;
@@ -29,7 +30,9 @@ pub async fn into_default(
     Path(name): Path<String>,
     Body(upload): Body<api::TaskUpload>,
 ) -> Result<Json<api::TasksImported>, ApiError> {
-    Ok(Json(import(&reader, &name, None, upload).await?.0))
+    Ok(Json(
+        import(&reader, &name, None, upload, &mut None).await?.0,
+    ))
 }
 
 pub async fn into_list(
@@ -37,7 +40,43 @@ pub async fn into_list(
     Path((name, list)): Path<(String, String)>,
     Body(upload): Body<api::TaskUpload>,
 ) -> Result<Json<api::TasksImported>, ApiError> {
-    Ok(Json(import(&reader, &name, Some(&list), upload).await?.0))
+    Ok(Json(
+        import(&reader, &name, Some(&list), upload, &mut None)
+            .await?
+            .0,
+    ))
+}
+
+pub async fn preview(
+    reader: Reader,
+    Path(name): Path<String>,
+    Body(request): Body<api::TaskPreview>,
+) -> Result<Json<Vec<api::TasksImported>>, ApiError> {
+    let site = reader.site()?;
+    let campaign = visible_campaign(&site, &name)?;
+    reader.require_level(3, "an import preview")?;
+    let rows: usize = request.uploads.iter().map(|upload| upload.rows.len()).sum();
+    if rows > api::TaskPreview::ROWS_MAX || request.uploads.len() > api::TaskPreview::UPLOADS_MAX {
+        return Err(ApiError::bad_request(
+            "the preview is too large",
+            "send at most 10,000 rows in 100 uploads",
+        ));
+    }
+    let (mut preview, mut results) = (Some(reader.lead_preview(&campaign)), Vec::new());
+    for upload in request.uploads {
+        results.push(
+            import(
+                &reader,
+                &name,
+                request.list.as_deref(),
+                upload,
+                &mut preview,
+            )
+            .await?
+            .0,
+        );
+    }
+    Ok(Json(results))
 }
 
 pub async fn create(
@@ -65,7 +104,7 @@ pub async fn create(
             recycle: request.recycle,
             ..api::TaskUpload::default()
         };
-        let (total, id) = import(&reader, campaign.as_str(), Some(list), upload).await?;
+        let (total, id) = import(&reader, campaign.as_str(), Some(list), upload, &mut None).await?;
         id.ok_or_else(|| not_added(total))?
     } else {
         let parsed = reader.blocking(move |reader| reader.lead_parser(&site, &campaign).task(line));
@@ -108,6 +147,7 @@ async fn import(
     name: &str,
     list: Option<&str>,
     upload: api::TaskUpload,
+    preview: &mut Option<LeadPreview>,
 ) -> Result<(api::TasksImported, Option<TaskId>), ApiError> {
     let site = reader.site()?;
     let campaign = visible_campaign(&site, name)?;
@@ -145,6 +185,7 @@ async fn import(
     for part in leads.chunks(size).chain(is_empty.then_some(&leads[..])) {
         let mut done = commit(
             reader,
+            preview,
             LeadBatch {
                 leads: part.to_vec(),
                 ..template.clone()
@@ -232,8 +273,17 @@ fn headings(upload: &api::TaskUpload) -> Result<Vec<String>, ApiError> {
     Ok(headings)
 }
 
-/// Below feature level 3, the rows become plain tasks.
-async fn commit(reader: &Reader, batch: LeadBatch) -> Result<LeadsImported, ApiError> {
+/// Applies a batch to the preview if there is one, and else to the cluster. Below feature level 3, the rows become plain tasks.
+async fn commit(
+    reader: &Reader,
+    preview: &mut Option<LeadPreview>,
+    batch: LeadBatch,
+) -> Result<LeadsImported, ApiError> {
+    if let Some(before) = preview.take() {
+        let (after, done) = reader.preview_leads(before, batch).await?;
+        *preview = Some(after);
+        return Ok(done);
+    }
     let change = match reader.has_level(3) {
         true => TaskChange::Import(batch),
         false => TaskChange::List(TaskBatch {

@@ -14,6 +14,7 @@ routes! {
     campaign_pause => campaigns::pause,
     campaign_resume => campaigns::resume,
     task_import => lead_import::into_default,
+    task_preview => lead_import::preview,
     list_import => lead_import::into_list,
     list_list => lists::list,
     list_show => lists::show,
