@@ -43,6 +43,14 @@ pub enum TaskVerb {
     },
     /// Add a task to a campaign's call list
     Add(Box<AddArgs>),
+    /// Reschedule a task
+    Set {
+        /// Task ID
+        id: String,
+        /// Earliest time to call: now, or a date or time in the site's time zone
+        #[arg(long, value_name = "TIME")]
+        due: String,
+    },
     /// Report a conversion that happened outside the call
     Convert {
         /// Task ID
@@ -221,6 +229,12 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
             print_task(session, session.client.call(ops::task_show(&id).json())?)
         }
         TaskVerb::Add(args) => add(session, *args),
+        TaskVerb::Set { id, due } => {
+            let answer = session
+                .client
+                .send(ops::task_edit(&id), &strowger_api::TaskEdit { due })?;
+            crate::cli::security::user::print_done(session, &answer)
+        }
         TaskVerb::Convert { id, undo } => {
             session
                 .client

@@ -7,8 +7,8 @@ use jiff::tz::TimeZone;
 use strowger_api::{Forecast, ops};
 use strowger_planning::forecast::{self, Holidays, Request};
 use strowger_planning::limits::HORIZON_DAYS_MAX;
-use strowger_planning::local_time;
 use strowger_planning::series::{self, Series};
+use strowger_planning::{local_time, period};
 use strowger_table::Locale;
 
 use super::{charts, print_list, print_notes};
@@ -29,6 +29,12 @@ pub struct ForecastArgs {
     /// First day; by default today, or the day after the file ends
     #[arg(long, value_name = "DATE")]
     from: Option<String>,
+    /// End day (exclusive)
+    #[arg(long, value_name = "DATE", requires = "from", conflicts_with = "days")]
+    to: Option<String>,
+    /// Whole days: tomorrow, next-week, next-month, 14d (the next 14), 2026-11 or a range A..B
+    #[arg(long, value_name = "PERIOD", conflicts_with_all = ["from", "to", "days"])]
+    period: Option<String>,
     /// Only this queue; by default the sum of all
     #[arg(long, value_name = "NAME", conflicts_with = "history")]
     queue: Option<String>,
@@ -49,6 +55,48 @@ pub struct ForecastArgs {
     timezone: Option<TimeZone>,
     #[command(flatten)]
     format: FormatArgs,
+}
+
+impl ForecastArgs {
+    /// The first day and the number of days.
+    fn horizon(
+        &self,
+        today: impl FnOnce() -> Result<Date, Failure>,
+    ) -> Result<(Option<String>, Option<u16>), Failure> {
+        let Some(text) = self
+            .period
+            .as_ref()
+            .or(self.to.as_ref().and(self.from.as_ref()))
+        else {
+            return Ok((self.from.clone(), self.days));
+        };
+        let today = today()?;
+        let parse = |text: &str| {
+            period::parse(text, today).ok_or_else(|| {
+                Failure::usage(
+                    format!("invalid period {text:?}"),
+                    "use tomorrow, next-week, 14d, a date, a month or a range A..B",
+                )
+            })
+        };
+        let (first, mut end) = parse(text)?;
+        if let Some(to) = &self.to {
+            end = parse(to)?.0;
+        }
+        let days = (end - first).get_days();
+        let count = u16::try_from(days)
+            .ok()
+            .filter(|days| (1..=HORIZON_DAYS_MAX).contains(days));
+        let count = count.ok_or_else(|| {
+            Failure::usage(
+                format!("the period has {days} days"),
+                format!("use 1 to {HORIZON_DAYS_MAX}"),
+            )
+        })?;
+        // Here `14d` looks ahead, like `--days 14`.
+        let is_length = self.period.is_some() && text.trim().ends_with(['d', 'D']);
+        Ok(((!is_length).then(|| first.to_string()), Some(count)))
+    }
 }
 
 /// How a file of calls per interval is read.
@@ -98,11 +146,18 @@ pub(in crate::cli) fn run(
     session: impl Fn() -> Result<Session, Failure>,
 ) -> Result<Exit, Failure> {
     let holidays = holidays(args, &session)?;
+    let (from, days) = args.horizon(|| {
+        let zone = match args.history {
+            Some(_) => args.timezone.clone().unwrap_or(TimeZone::UTC),
+            None => session()?.try_zone()?,
+        };
+        Ok(jiff::Timestamp::now().to_zoned(zone).date())
+    })?;
     let (forecast, subject): (Forecast, String) = if let Some(file) = &args.history {
-        let from = args.from.as_deref().map(date).transpose()?;
+        let from = from.as_deref().map(date).transpose()?;
         let request = Request {
             from,
-            days: args.days,
+            days,
             backtest: args.backtest,
             zone: args.timezone.clone(),
         };
@@ -121,8 +176,8 @@ pub(in crate::cli) fn run(
             .and_then(|text| crate::text::duration_s(text).ok());
         let query = [
             ("queue", args.queue.clone()),
-            ("from", args.from.clone()),
-            ("days", args.days.map(|days| days.to_string())),
+            ("from", from),
+            ("days", days.map(|days| days.to_string())),
             (
                 "interval_min",
                 seconds.map(|seconds| (seconds / 60).to_string()),
@@ -182,4 +237,31 @@ fn holidays(
         holidays.extend(forecast::read_holidays(&table).map_err(|error| file.failure(error))?);
     }
     Ok(holidays)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Args, FromArgMatches};
+
+    use super::*;
+
+    #[test]
+    fn a_period_sets_the_horizon() {
+        let horizon = |line: &str| {
+            let command =
+                ForecastArgs::augment_args(clap::Command::new("forecast").no_binary_name(true));
+            let args = ForecastArgs::from_arg_matches(&command.get_matches_from(line.split(' ')))
+                .expect("arguments");
+            args.horizon(|| Ok(jiff::civil::date(2026, 3, 30))).ok()
+        };
+        let from = |day: &str, days| Some((Some(day.to_owned()), Some(days)));
+        assert_eq!(horizon("--period next-week"), from("2026-04-06", 7));
+        assert_eq!(
+            horizon("--from tomorrow --to 2026-04-02"),
+            from("2026-03-31", 2)
+        );
+        assert_eq!(horizon("--period 14d"), Some((None, Some(14))));
+        assert_eq!(horizon("--from today --to today"), None);
+        assert_eq!(horizon("--period 400d"), None);
+    }
 }
