@@ -316,6 +316,7 @@ pub(crate) fn list<T>(
     print_or_watch(order, || {
         let mut items: Vec<Value> = session.client.get(path)?;
         items.retain(&is_meant);
+        sort_names(session.output, shape, &mut items);
         order.apply(shape, &mut items);
         session.localise(shape, &mut items);
         Ok(text_of(session.output, (path, shape), &items))
@@ -416,6 +417,19 @@ impl ListDisplayArgs {
     }
 }
 
+/// Turns a table's lexicographic order into natural order. Any other order has a meaning, and stays.
+pub fn sort_names(output: render::Output, shape: &Shape, items: &mut [Value]) {
+    let Some(&(_, field)) = shape.table.first() else {
+        return;
+    };
+    if output == render::Output::Table
+        && ["name", "id", "extension", "queue", "agent", "campaign"].contains(&field)
+        && items.iter().map(|item| item[field].as_str()).is_sorted()
+    {
+        items.sort_by_cached_key(|item| item[field].as_str().map(natural_key));
+    }
+}
+
 fn compare(one: &Value, other: &Value) -> Ordering {
     match (one.as_f64(), other.as_f64()) {
         (Some(one), Some(other)) => one.total_cmp(&other),
@@ -431,6 +445,32 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn tables_list_names_in_natural_order() {
+        let rows = |names: [&str; 3]| names.map(|name| json!({"name": name}));
+        for (output, before, after) in [
+            (
+                render::Output::Table,
+                ["q1", "q10", "q2"],
+                ["q1", "q2", "q10"],
+            ),
+            (
+                render::Output::Table,
+                ["q2", "q10", "q1"],
+                ["q2", "q10", "q1"],
+            ),
+            (
+                render::Output::Json,
+                ["q1", "q10", "q2"],
+                ["q1", "q10", "q2"],
+            ),
+        ] {
+            let mut items = rows(before);
+            sort_names(output, &shape::QUEUE, &mut items);
+            assert_eq!(items, rows(after));
+        }
+    }
 
     #[test]
     fn lists_are_sorted_by_the_column_that_people_see() {

@@ -293,6 +293,7 @@ impl Session {
     /// Prints a list.
     fn list<T>(&self, request: Request<Vec<T>>, shape: &render::Shape) -> Result<Exit, Failure> {
         let mut items: Vec<Value> = self.client.call(request.json_items())?;
+        listing::sort_names(self.output, shape, &mut items);
         self.localise(shape, &mut items);
         self.print(&render::list(self.output, shape, &items))
     }

@@ -29,6 +29,35 @@ const MINOR: [&str; 12] = [
     "hash",
 ];
 
+/// The narrow form of a log that starts with a timestamp.
+struct Compact {
+    /// The columns, most important first.
+    columns: &'static [&'static str],
+    /// Further fields. These and the columns move to a line below their row instead of being hidden.
+    details: &'static [&'static str],
+}
+
+/// CDRs and the audit log.
+const COMPACT: [Compact; 2] = [
+    Compact {
+        columns: &[
+            "started_at",
+            "from",
+            "disposition",
+            "wait_ms",
+            "talk_ms",
+            "queue",
+            "agent",
+            "to",
+        ],
+        details: &["call"],
+    },
+    Compact {
+        columns: &["at", "outcome", "by", "what", "on"],
+        details: &["reason", "error"],
+    },
+];
+
 /// The width of stdout, if it is a terminal.
 pub fn width() -> Option<usize> {
     if cfg!(test) || !io::stdout().is_terminal() {
@@ -40,11 +69,97 @@ pub fn width() -> Option<usize> {
 
 /// Fits a table whose first row holds the headings, and names the columns that it hides.
 pub fn list(fields: &[&str], rows: &[Vec<String>], aligns: &[Align], space: usize) -> String {
+    let compact = COMPACT.iter().find(|one| {
+        one.columns.first() == fields.first()
+            && one.columns.iter().all(|field| fields.contains(field))
+    });
+    let is_detail = |column: &usize| {
+        compact.is_some_and(|one| {
+            one.details.contains(&fields[*column]) || one.columns.contains(&fields[*column])
+        })
+    };
+    let (mut rows, mut notes) = (rows.to_vec(), Vec::new());
+    let (mut shown, mut hidden) = select(fields, &rows, compact, space);
+    if hidden.iter().any(is_detail) {
+        notes.extend(shorten_times(&mut rows));
+        (shown, hidden) = select(fields, &rows, compact, space);
+    }
+    let (details, hidden): (Vec<usize>, Vec<usize>) = hidden.into_iter().partition(is_detail);
+    let aligns: Vec<Align> = shown.iter().map(|(column, _)| aligns[*column]).collect();
+    let grid = layout(&wrap(&rows, &shown), &aligns);
+    let (mut grid, mut lines) = (grid.lines().map(str::to_owned), Vec::new());
+    for (index, row) in rows.iter().enumerate() {
+        lines.extend(
+            grid.by_ref()
+                .take(wrap(std::slice::from_ref(row), &shown).len()),
+        );
+        let values: Vec<String> = details
+            .iter()
+            .filter(|column| index > 0 && row[**column] != "-")
+            .map(|column| format!("{}: {}", rows[0][*column].to_lowercase(), row[*column]))
+            .collect();
+        if !values.is_empty() {
+            let wrapped = text::wrap(&values.join(", "), space.max(WRAP_MIN) - 2);
+            lines.extend(wrapped.iter().map(|line| format!("  {line}")));
+        }
+    }
+    if !hidden.is_empty() {
+        let heads: Vec<&str> = hidden
+            .iter()
+            .map(|column| rows[0][*column].as_str())
+            .collect();
+        notes.push(format!(
+            "hidden: {}; pipe to `less -S` for all columns",
+            heads.join(", ")
+        ));
+    }
+    lines.extend(notes.iter().flat_map(|note| text::wrap(note, space)));
+    lines.join("\n") + "\n"
+}
+
+/// Removes the date or year, and the UTC offset, that all times in the first column share. Returns a note with them.
+fn shorten_times(rows: &mut [Vec<String>]) -> Option<String> {
+    const OFFSET: usize = "2026-11-22 09:00:00".len();
+    let rows = rows.get_mut(1..)?;
+    let first = rows.first()?[0].clone();
+    let offset = first.get(OFFSET..)?;
+    let start = ["2026-11-22 ".len(), "2026-".len()]
+        .into_iter()
+        .find(|start| {
+            rows.iter().all(|row| {
+                row[0].get(..*start) == first.get(..*start) && row[0].get(OFFSET..) == Some(offset)
+            })
+        })?;
+    for row in rows {
+        row[0] = row[0].get(start..OFFSET)?.to_owned();
+    }
+    Some(format!(
+        "times: {}, UTC{}",
+        first.get(..start - 1)?,
+        offset.trim_start_matches('Z')
+    ))
+}
+
+/// The columns to show, with their widths, and those with data that do not fit.
+fn select(
+    fields: &[&str],
+    rows: &[Vec<String>],
+    compact: Option<&Compact>,
+    space: usize,
+) -> (Vec<(usize, usize)>, Vec<usize>) {
+    let priority = |field: &str| {
+        compact.and_then(|one| {
+            one.columns
+                .iter()
+                .chain(one.details)
+                .position(|own| *own == field)
+        })
+    };
     let cells = |column: usize| rows.iter().map(move |row| row[column].as_str());
     let needs: Vec<usize> = (0..fields.len())
         .map(|column| cells(column).map(text::width).max().unwrap_or(0))
         .collect();
-    let mut order: Vec<(u8, usize)> = fields
+    let mut order: Vec<(u8, usize, usize)> = fields
         .iter()
         .enumerate()
         .map(|(column, field)| {
@@ -53,17 +168,18 @@ pub fn list(fields: &[&str], rows: &[Vec<String>], aligns: &[Align], space: usiz
                 "from_at" if cells(column).skip(2).all(|cell| cell == rows[1][column]) => 3,
                 _ if column == 0 || ESSENTIAL.contains(field) => 0,
                 _ if cells(column).skip(1).all(|cell| cell == "-") => 4,
+                _ if priority(field).is_some() => 1,
                 "call" if !fields.contains(&"id") => 0,
                 _ if MAJOR.contains(field) => 1,
                 _ if MINOR.contains(field) => 3,
                 _ => 2,
             };
-            (rank, column)
+            (rank, priority(field).unwrap_or(usize::MAX), column)
         })
         .collect();
     order.sort_unstable();
     let (mut shown, mut hidden, mut free) = (Vec::new(), Vec::new(), space + 2);
-    for (rank, column) in order {
+    for (rank, _, column) in order {
         let word = cells(column)
             .flat_map(|cell| cell.split(' '))
             .filter(|word| word.is_ascii())
@@ -82,7 +198,7 @@ pub fn list(fields: &[&str], rows: &[Vec<String>], aligns: &[Align], space: usiz
             free = free.saturating_sub(least + 2);
             shown.push((column, least));
         } else if rank < 4 {
-            hidden.extend(cells(column).next());
+            hidden.push(column);
         }
     }
     for _ in 0..free {
@@ -94,17 +210,7 @@ pub fn list(fields: &[&str], rows: &[Vec<String>], aligns: &[Align], space: usiz
         }
     }
     shown.sort_unstable();
-    let aligns: Vec<Align> = shown.iter().map(|(column, _)| aligns[*column]).collect();
-    let mut table = layout(&wrap(rows, &shown), &aligns);
-    if !hidden.is_empty() {
-        let note = format!(
-            "hidden: {}; pipe to `less -S` for all columns",
-            hidden.join(", ")
-        );
-        table.push_str(&text::wrap(&note, space).join("\n"));
-        table.push('\n');
-    }
-    table
+    (shown, hidden)
 }
 
 /// Wraps the values of label and value pairs.
@@ -194,6 +300,31 @@ pub fn label(field: &str) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn narrow_logs_keep_their_main_fields() {
+        for (fields, row) in [
+            (
+                "started_at from to disposition wait_ms talk_ms queue agent call",
+                "+493023125771|4008|answered|0:05|2:10|support|s017|call_0000000001A2B",
+            ),
+            (
+                "at by what on outcome reason",
+                "administrator|campaign pause|warranty-offer-spring|refused|carrier maintenance",
+            ),
+        ] {
+            let fields: Vec<&str> = fields.split(' ').collect();
+            let cells = ["2026-11-22 09:00:00+01"].into_iter().chain(row.split('|'));
+            let rows: [Vec<String>; 2] = [
+                fields.iter().map(|field| field.to_uppercase()).collect(),
+                cells.map(str::to_owned).collect(),
+            ];
+            let table = list(&fields, &rows, &[Align::Left; 9], 80);
+            assert!(table.lines().all(|line| line.len() <= 80), "{table}");
+            assert!(row.split('|').all(|cell| table.contains(cell)), "{table}");
+            assert!(table.ends_with("times: 2026-11-22, UTC+01\n"), "{table}");
+        }
+    }
 
     #[test]
     fn tables_fit_without_truncating() {

@@ -74,6 +74,7 @@ pub(crate) fn run(
                     rows.push(json!({ "name": object.name, "section": listed, "values": values }));
                 }
             }
+            crate::cli::listing::sort_names(session.output, &OBJECT, &mut rows);
             session.print(&render::list(session.output, &OBJECT, &rows))
         }
     }
