@@ -639,8 +639,8 @@ impl App {
             ConsoleKeyAction::ReadOnly => self.is_read_only = !self.is_read_only,
             ConsoleKeyAction::Bell => self.toggle_bell(),
             ConsoleKeyAction::Past(key) => self.past_key(key, now),
-            ConsoleKeyAction::Show(View::FullText) => {
-                self.show_view(View::FullText);
+            ConsoleKeyAction::Show(view @ (View::FullText | View::Anyone)) => {
+                self.show_view(view);
                 return self.dispatch(ConsoleKeyAction::Find, now);
             }
             ConsoleKeyAction::Show(view) => self.show_view(view),

@@ -113,8 +113,10 @@ impl PromptChoice {
     /// A view's exact title ranks first, then matches at the start of a word. Commands, which are in lower case, never
     /// overtake a view: `:record` must not start a recording.
     fn rank(&self, wanted: &str) -> (bool, bool) {
-        let title = self.label.split("  ").next().unwrap_or_default();
-        let is_exact = self.value.starts_with(char::is_uppercase) && title.to_lowercase() == wanted;
+        // Both start with the title, translated or in English, and two spaces.
+        let is_title = |text: &str| text.to_lowercase().split("  ").next() == Some(wanted);
+        let is_exact = self.value.starts_with(char::is_uppercase)
+            && (is_title(&self.label) || is_title(&self.value));
         let words = format!(" {} {}", self.label, self.value).to_lowercase();
         (
             !is_exact,

@@ -45,7 +45,7 @@ pub fn with_aliases(name: &str) -> String {
     let aliases = RENAMED.iter().filter(|(_, new)| new == name);
     let mut names = vec![name];
     names.extend(aliases.map(|(old, _)| old.as_str()));
-    names.join(" ")
+    names.join("  ")
 }
 
 /// Marks a text that is translated later.

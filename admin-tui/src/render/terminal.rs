@@ -12,7 +12,15 @@ const WRAP_MIN: usize = 25;
 /// Fields that are never hidden: they identify the row, or are shown only once.
 const ESSENTIAL: [&str; 6] = ["id", "password", "secret", "pin", "link", "url"];
 /// Fields that are hidden last.
-const MAJOR: [&str; 6] = ["sl_permille", "state", "disposition", "what", "from", "to"];
+const MAJOR: [&str; 7] = [
+    "sl_permille",
+    "outcome",
+    "state",
+    "disposition",
+    "what",
+    "from",
+    "to",
+];
 /// Fields that are hidden first.
 const MINOR: [&str; 12] = [
     "to_at",

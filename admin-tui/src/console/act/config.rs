@@ -118,32 +118,38 @@ impl App {
             (LEADS, english("Import leads")),
             (CUSTOMERS, english("Import customers")),
         ];
-        let pages = pages.map(|(name, title)| (name, words.translate(title).to_owned()));
+        let pages = pages.map(|(name, title)| (name, title, words.translate(title).to_owned()));
         let forms = sections.iter().map(|section| {
             let title = layout::title(&section.name, words);
             (
                 section.name.as_str(),
+                "Settings",
                 words.format("Settings: {section}", &[("section", &title)]),
             )
         });
         pages
             .into_iter()
             .chain(forms)
-            .filter(|(name, _)| !sections.is_empty() && (!self.is_read_only || *name == HISTORY))
-            .filter(|(name, _)| {
+            .filter(|(name, ..)| !sections.is_empty() && (!self.is_read_only || *name == HISTORY))
+            .filter(|(name, ..)| {
                 *name != CUSTOMERS
                     || self
                         .model
                         .permissions
                         .allows(ops::customer_import::OPERATION)
             })
-            .map(|(name, label)| item(&format!("site:{name}"), &label))
+            .map(|(name, english, label)| item(&format!("site:{name}  {english}"), &label))
             .collect()
     }
 
     /// Runs an entry of [`App::config_commands`].
     pub(in crate::console) fn plan_config_command(&self, value: &str) -> Plan {
-        match value.trim_start_matches("site:") {
+        match value
+            .trim_start_matches("site:")
+            .split("  ")
+            .next()
+            .unwrap_or_default()
+        {
             HISTORY => Plan::Form(Job::History(None)),
             LEADS => Plan::Form(Job::Campaigns(None)),
             CUSTOMERS => self.plan_customer_import(),

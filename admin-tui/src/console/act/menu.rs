@@ -115,7 +115,7 @@ impl App {
                 .find(|one| one.act == act)
                 .map_or("", |one| one.name);
             let label = format!("{}  {key}", words.translate(view.title()));
-            let value = format!("{} {}", with_aliases(view.title()), view.aliases());
+            let value = format!("{}  {}", with_aliases(view.title()), view.aliases());
             items.push((item(&value, label.trim_end()), MenuCommand::Key(act, None)));
         }
         let keys = self.bindings_for(target.as_ref().map(|target| target.kind));
@@ -211,7 +211,7 @@ impl App {
             ""
         };
         let value = format!(
-            "{} {} {} {path}",
+            "{}  {} {} {path}",
             with_aliases(&entry.title),
             entry.aliases(),
             entry.operation.name

@@ -353,9 +353,10 @@ fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
             let mut keys = BINDINGS
                 .iter()
                 .filter(|one| one.act == ConsoleKeyAction::Show(view));
-            let key = keys.next().map_or("", |one| one.name);
-            let tab = format!("{key} {}", words.translate(view.title()));
-            (view, tab.trim_start().to_owned())
+            let key = keys
+                .next()
+                .map_or(":".to_owned(), |one| format!("{} ", one.name));
+            (view, key + words.translate(view.title()))
         })
         .collect();
     // As many tabs before the present one as fit.

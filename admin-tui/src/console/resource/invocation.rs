@@ -82,7 +82,9 @@ impl Invocation {
                     Location::File => english("The path of a file on this computer."),
                     _ => input.description.as_str(),
                 };
-                let field = Field::new(&input.name, &labels::input(input, words), kind)
+                let label = labels::path_subject(self.entry, input, words)
+                    .unwrap_or_else(|| labels::input(input, words));
+                let field = Field::new(&input.name, &label, kind)
                     .hint(hint)
                     .choices(input.choices.clone())
                     .required(input.is_required);

@@ -1,4 +1,4 @@
-//! Labels of operations and fields. Translations have the keys `api TITLE` and `field LABEL`.
+//! Labels of operations and fields. Translations have the keys `api TITLE`, `field LABEL` and `state NAME`.
 
 use super::catalogue::Entry;
 use super::schema::Property;
@@ -42,6 +42,27 @@ pub fn input(input: &Property, words: &Translations) -> String {
     translated(&label, words)
 }
 
+/// A translated state. The plain word often has a narrower translation, such as that of a paused agent.
+pub fn state(name: &str, words: &Translations) -> String {
+    let name = name.replace('_', " ");
+    words
+        .find(&format!("state {name}"))
+        .unwrap_or_else(|| words.translate(&name))
+        .to_owned()
+}
+
+/// The label of a path's `{name}` or `{id}`, such as Campaign for `/v1/campaigns/{name}`.
+pub fn path_subject(entry: &Entry, input: &Property, words: &Translations) -> Option<String> {
+    let (before, _) = entry
+        .operation
+        .path
+        .split_once(&format!("/{{{}}}", input.name))?;
+    let noun = before.rsplit('/').next()?.strip_suffix('s')?;
+    super::rows::linked_kind(noun)
+        .map(|_| field(noun, words))
+        .filter(|_| entry.table.is_some())
+}
+
 fn translated(label: &str, words: &Translations) -> String {
     words
         .find(&format!("field {label}"))
@@ -65,7 +86,7 @@ pub fn english(name: &str) -> String {
         "held" => "legal_hold",
         "kind" => "type",
         "most" => "maximum",
-        "of" => "subject",
+        "of" => "scope",
         "on" => "target",
         "q" => "search",
         "sure" => "force",

@@ -503,3 +503,15 @@ fn forbidden_views_have_no_tab() {
     desk.keys("\t");
     assert!(!desk.screen((160, 45)).contains("Voicemail"));
 }
+
+#[test]
+fn english_names_open_the_same_lists_in_chinese() {
+    let mut desk = Desk::new();
+    desk.keys("L");
+    for title in ["Shifts", "Extensions", "Statistics", "Lead lists"] {
+        desk.keys(&format!(":{title}\n"));
+        assert_eq!(desk.app.current_list(), catalogue::list(title));
+    }
+    desk.serve(json!([{ "name": "autumn", "state": "paused" }]));
+    desk.assert_text("已暂停");
+}

@@ -82,7 +82,11 @@ fn column_cell(look: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
                 .to_string(),
         )
         .with_sort_key(time.as_millisecond().unsigned_abs()),
-        None => value_cell(look, name, value),
+        // Shifts are in local time already.
+        None => time.map_or_else(
+            || value_cell(look, name, value),
+            |time| text_cell(&time.replacen('T', " ", 1)),
+        ),
     }
 }
 
@@ -90,7 +94,7 @@ fn value_cell(look: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
     let shown = render::cell(name, value);
     match value {
         Value::String(time) if labels::is_time(name) => text_cell(&look.model.local_time(time)),
-        Value::String(_) if name == "state" => text_cell(look.translate(&shown.replace('_', " "))),
+        Value::String(_) if name == "state" => text_cell(&labels::state(&shown, look.words)),
         Value::Bool(_) => text_cell(look.translate(&shown)),
         Value::Number(number) => {
             // Maps floats to integers of the same order.

@@ -11,7 +11,7 @@ use crate::console::target::TargetKind;
 
 /// Columns of the list.
 pub static COLUMNS: [Column; 6] = [
-    left("STARTED", 11),
+    left("STARTED", 16),
     priority_column("AGENT", 12),
     left("QUEUE", 8),
     priority_column("STATE", 12),
@@ -23,7 +23,10 @@ pub static COLUMNS: [Column; 6] = [
 pub fn grid(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.reviews.iter().map(|review| {
         let cells = vec![
-            text_cell(&look.model.local_time(&review.started_at)),
+            text_cell(&format!(
+                "{:.16}",
+                look.model.local_time(&review.started_at)
+            )),
             text_cell(&agent_label(review.agent_name.as_deref(), &review.agent)),
             optional_text_cell(review.queue.as_deref()),
             state(look, review),

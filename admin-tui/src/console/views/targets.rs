@@ -16,7 +16,7 @@ pub const CANARY_ROLLED_BACK: &str = "SW0881";
 
 /// The columns of the list.
 pub static COLUMNS: [Column; 7] = [
-    left("NAME", 14),
+    left("TARGET", 14),
     left("STATE", 11),
     right("GOAL", 8),
     right("RESULT", 7),
