@@ -21,6 +21,7 @@
 #   packaging/setup.sh kannel        Kannel, an SMS gateway
 #   packaging/setup.sh pipecat       pipecat, a voice bot framework; prints the Python that has it
 #   packaging/setup.sh turn          coturn, a TURN server
+#   packaging/setup.sh sites         BIRD, wirefilter and dumpcap, for the two-site network
 #   packaging/setup.sh imap          Dovecot, an IMAP server
 #   packaging/setup.sh irc           ngIRCd, an IRC server
 #   packaging/setup.sh databases     PostgreSQL and MariaDB; prints the folder of PostgreSQL's programs
@@ -543,6 +544,10 @@ pesq)
     ;;
 turn)
     command -v turnserver >/dev/null || need_idle "TURN" coturn coturn
+    ;;
+sites)
+    [ -x /usr/sbin/bird ] || need_idle "BGP" bird bird2
+    need_packages "the two-site network" vdeplug vde-wirefilter wireshark-common
     ;;
 imap)
     [ -x /usr/lib/dovecot/imap ] || need_idle "IMAP" dovecot dovecot-imapd

@@ -10,6 +10,7 @@ mod faults;
 pub mod machine;
 pub mod site;
 
+use std::fs::File;
 use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -17,7 +18,7 @@ use std::process::{Child, Command};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
-use nix::sched::{CloneFlags, unshare};
+use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
@@ -54,6 +55,8 @@ pub struct Apart {
     /// The folder of the programs on each machine.
     programs: Vec<PathBuf>,
     token: String,
+    /// The own address of each machine.
+    address_of: fn(u8) -> IpAddr,
 }
 
 /// The address of the phones.
@@ -98,46 +101,75 @@ impl Apart {
         site: &str,
         passwords: &str,
     ) -> Option<Self> {
-        let name = cluster_name();
-        if let Err(why) = make_network(&name, nodes) {
+        let mut cluster = Self::new(folder_of_programs, nodes, |number| service(number).ip());
+        if let Err(why) = make_network(&cluster.name, nodes) {
             crate::prerequisite::missing(format!("root, for network namespaces ({why})"));
             return None;
         }
-        let folder = tempfile::tempdir().expect("a temporary folder");
-        tone::write_wav(&folder.path().join("hello.wav"), GREETING_HZ, 1);
-        tone::write_wav(&folder.path().join("hold.wav"), MUSIC_HZ, 3);
-        let file = folder.path().join("site.toml");
-        std::fs::write(&file, site).expect("a temporary folder is writable");
-        for number in 1..=nodes {
-            write_node_file(&node_folder(folder.path(), number), number, number.into());
+        for number in cluster.numbers() {
+            cluster.write_node_file(number, "");
         }
-        let mut cluster = Self {
-            folder,
-            name,
+        cluster.bootstrap(site, passwords);
+        cluster.wait_at_home();
+        Some(cluster)
+    }
+
+    /// A cluster that has no network and no node files yet.
+    pub(crate) fn new(folder_of_programs: &Path, nodes: u8, address_of: fn(u8) -> IpAddr) -> Self {
+        Self {
+            folder: tempfile::tempdir().expect("a temporary folder"),
+            name: cluster_name(),
             nodes: (0..nodes).map(|_| None).collect(),
             ids: (1..=u64::from(nodes)).collect(),
             programs: vec![folder_of_programs.to_owned(); usize::from(nodes)],
             token: String::new(),
-        };
-        cluster.daemon(1, &["init", "--name", "apart"]);
-        let token = cluster.node_folder(1).join("data/admin.token");
-        let text = std::fs::read_to_string(token).expect("made with the cluster");
-        std::fs::write(cluster.token_file(), &text).expect("a temporary folder is writable");
-        text.trim().clone_into(&mut cluster.token);
-        cluster.run(1);
-        for number in 2..=nodes {
-            cluster.take_in(number);
+            address_of,
         }
-        cluster.apply(&file);
+    }
+
+    /// The prefix of this cluster's namespaces.
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Writes a node file with additional `keys` in `[node]`.
+    pub(crate) fn write_node_file(&self, number: u8, keys: &str) {
+        let (folder, id) = (self.node_folder(number), self.id(number));
+        std::fs::create_dir_all(folder.join("log")).expect("a temporary folder is writable");
+        let address = (self.address_of)(number);
+        let text = format!(
+            "[node]\nid = {id}\ndata = \"data\"\n{keys}\n\
+             [listen]\naddress = \"{address}\"\nsip_udp = 5060\nsip_tcp = 5060\nsip_tls = 5061\n\
+             ws = 5080\nwss = 5443\napi = 8080\ncluster = 7400\nrtp = \"20000-29999\"\n\n\
+             [limits]\nper_source_rps = 200\ntrusted_sources = [\"{PHONES_NET}\"]\n\n\
+             [log]\nfile = \"log/strowgerd.log\"\nlevel = \"info\"\n"
+        );
+        std::fs::write(folder.join("node.toml"), text).expect("a temporary folder is writable");
+    }
+
+    /// Creates the cluster, starts its nodes and applies the site.
+    pub(crate) fn bootstrap(&mut self, site: &str, passwords: &str) {
+        tone::write_wav(&self.file("hello.wav"), GREETING_HZ, 1);
+        tone::write_wav(&self.file("hold.wav"), MUSIC_HZ, 3);
+        let file = self.file("site.toml");
+        std::fs::write(&file, site).expect("a temporary folder is writable");
+        self.daemon(1, &["init", "--name", "apart"]);
+        let token = self.node_folder(1).join("data/admin.token");
+        let text = std::fs::read_to_string(token).expect("made with the cluster");
+        std::fs::write(self.token_file(), &text).expect("a temporary folder is writable");
+        text.trim().clone_into(&mut self.token);
+        self.run(1);
+        for number in self.numbers().skip(1) {
+            self.take_in(number);
+        }
+        self.apply(&file);
         if !passwords.is_empty() {
-            let list = cluster.folder.path().join("passwords.csv");
+            let list = self.folder.path().join("passwords.csv");
             std::fs::write(&list, passwords).expect("a temporary folder is writable");
             let list = list.to_str().expect("plain ASCII").to_owned();
-            let (code, _, err) = cluster.command(&["extension", "import", &list]);
+            let (code, _, err) = self.command(&["extension", "import", &list]);
             assert_eq!(code, 0, "{err}");
         }
-        cluster.wait_at_home();
-        Some(cluster)
     }
 
     fn apply(&self, site: &Path) {
@@ -227,7 +259,7 @@ impl Apart {
     }
 
     fn node_folder(&self, number: u8) -> PathBuf {
-        node_folder(self.folder.path(), number)
+        self.file(&format!("n{number}"))
     }
 
     /// The daemon in a node's namespace.
@@ -311,7 +343,7 @@ impl Apart {
         let id = self.ids.iter().max().expect("there are nodes") + 1;
         self.ids[at(number)] = id;
         let folder = self.node_folder(number);
-        write_node_file(&folder, number, id);
+        self.write_node_file(number, "");
         let data = folder.join("data");
         std::fs::remove_dir_all(&data).expect("a dead node holds nothing open");
         self.take_in(number);
@@ -346,11 +378,12 @@ impl Apart {
 
     /// Runs an operators' command; exit code, stdout, stderr.
     pub fn command(&self, arguments: &[&str]) -> (i32, String, String) {
-        let urls: Vec<String> = self.numbers().map(url).collect();
+        let urls: Vec<String> = self.numbers().map(|number| self.url(number)).collect();
         let mut command = programs::strowger();
         command
             .env("STROWGER_API", urls.join(","))
-            .env("STROWGER_TOKEN_FILE", self.token_file());
+            .env("STROWGER_TOKEN_FILE", self.token_file())
+            .envs(self.ca_file().map(|file| ("STROWGER_CA_FILE", file)));
         programs::run(command.args(arguments))
     }
 
@@ -376,7 +409,21 @@ impl Apart {
 
     /// The interface of a node.
     pub fn api(&self, number: u8) -> Api {
-        Api::new(&url(number), &self.token)
+        let url = self.url(number);
+        match self.ca_file().map(std::fs::read) {
+            Some(pem) => Api::with_ca(&url, &self.token, &pem.expect("made with the cluster")),
+            None => Api::new(&url, &self.token),
+        }
+    }
+
+    fn url(&self, number: u8) -> String {
+        let scheme = self.ca_file().map_or("http", |_| "https");
+        format!("{scheme}://{}:8080", (self.address_of)(number))
+    }
+
+    /// `None` in 127.0.0.0/8, where the API has no TLS.
+    fn ca_file(&self) -> Option<PathBuf> {
+        (!(self.address_of)(1).is_loopback()).then(|| self.node_folder(1).join("data/ca.pem"))
     }
 
     /// The interface of a node that runs.
@@ -443,10 +490,6 @@ fn at(number: u8) -> usize {
     usize::from(number) - 1
 }
 
-fn url(number: u8) -> String {
-    format!("http://{}:8080", service(number).ip())
-}
-
 /// A unique name that shows to which test program the cluster belongs.
 fn cluster_name() -> String {
     static SERIAL: AtomicU32 = AtomicU32::new(0);
@@ -474,18 +517,19 @@ pub(crate) fn clear_up() {
     }
 }
 
-fn node_folder(root: &Path, number: u8) -> PathBuf {
-    root.join(format!("n{number}"))
-}
-
 fn pid_of(child: &Child) -> Pid {
     Pid::from_raw(i32::try_from(child.id()).expect("a pid fits"))
 }
 
+/// Moves the calling thread into a new network namespace.
+pub(crate) fn isolate_thread() -> Result<(), String> {
+    clear_up();
+    unshare(CloneFlags::CLONE_NEWNET).map_err(|error| error.to_string())
+}
+
 /// A bridge in a network of this thread's own, with a namespace for each node.
 fn make_network(cluster: &str, nodes: u8) -> Result<(), String> {
-    clear_up();
-    unshare(CloneFlags::CLONE_NEWNET).map_err(|error| error.to_string())?;
+    isolate_thread()?;
     go_local("")?;
     ip("link add bridge type bridge")?;
     for last in PHONES {
@@ -526,15 +570,16 @@ fn go_local(name: &str) -> Result<(), String> {
     ))
 }
 
-fn write_node_file(folder: &Path, number: u8, id: u64) {
-    std::fs::create_dir_all(folder.join("log")).expect("a temporary folder is writable");
-    let address = service(number).ip();
-    let text = format!(
-        "[node]\nid = {id}\ndata = \"data\"\n\n\
-         [listen]\naddress = \"{address}\"\nsip_udp = 5060\nsip_tcp = 5060\nsip_tls = 5061\n\
-         ws = 5080\nwss = 5443\napi = 8080\ncluster = 7400\nrtp = \"20000-29999\"\n\n\
-         [limits]\nper_source_rps = 200\ntrusted_sources = [\"{PHONES_NET}\"]\n\n\
-         [log]\nfile = \"log/strowgerd.log\"\nlevel = \"info\"\n"
-    );
-    std::fs::write(folder.join("node.toml"), text).expect("a temporary folder is writable");
+/// Runs `act` in a named network namespace. Its sockets, threads and processes stay there.
+pub(crate) fn in_namespace<T: Send>(name: &str, act: impl FnOnce() -> T + Send) -> T {
+    let path = format!("/run/netns/{name}");
+    let there = File::open(path).expect("the namespace is there");
+    std::thread::scope(|scope| {
+        let done = scope.spawn(|| {
+            setns(&there, CloneFlags::CLONE_NEWNET).expect("the test made it");
+            act()
+        });
+        done.join()
+            .expect("what is done there says itself what went wrong")
+    })
 }

@@ -7,6 +7,7 @@ use serde_json::Value;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::stream::MaybeTlsStream;
 use tokio_tungstenite::tungstenite::{Error as SocketError, Message, WebSocket};
+use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 /// Longest time for a request, far more than loopback needs.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -38,7 +39,19 @@ impl Api {
 
     /// The same with another timeout per request.
     pub fn with_timeout(base: &str, token: &str, timeout: Duration) -> Self {
+        Self::with_tls(base, token, timeout, TlsConfig::default())
+    }
+
+    /// An HTTPS interface whose certificate is signed by this CA.
+    pub fn with_ca(base: &str, token: &str, ca_pem: &[u8]) -> Self {
+        let ca = Certificate::from_pem(ca_pem).expect("a PEM certificate");
+        let tls = TlsConfig::builder().root_certs(RootCerts::new_with_certs(&[ca]));
+        Self::with_tls(base, token, REQUEST_TIMEOUT, tls.build())
+    }
+
+    fn with_tls(base: &str, token: &str, timeout: Duration, tls: TlsConfig) -> Self {
         let agent = ureq::Agent::config_builder()
+            .tls_config(tls)
             .timeout_global(Some(timeout))
             .http_status_as_error(false)
             .build()

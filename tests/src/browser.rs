@@ -333,6 +333,15 @@ impl Browser {
         self.run(script);
     }
 
+    /// The browser's echo canceller may take the fake microphone's beep for an echo of the phone's tone.
+    pub fn disable_audio_processing(&mut self) {
+        self.run_in_every_document(
+        "{ const devices = navigator.mediaDevices, open = devices.getUserMedia.bind(devices);
+               const audio = { echoCancellation: false, noiseSuppression: false, autoGainControl: false };
+               devices.getUserMedia = () => open({ audio }) }",
+    );
+    }
+
     /// Delays each HTTP response.
     pub fn set_latency(&mut self, latency: Duration) {
         let conditions = json!({"offline": false, "latency": latency.as_millis(), "downloadThroughput": -1, "uploadThroughput": -1});

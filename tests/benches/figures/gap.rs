@@ -1,19 +1,16 @@
 //! How long talking phones hear nothing when the node between them dies or falls silent,
 //! measured from a capture at the phones.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
-use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant, SystemTime};
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
 use serde_json::Value;
 use strowger_tests::agent_calls::quantile;
 use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
 use strowger_tests::apart::{Apart, moving, phones, phones_at, service};
+use strowger_tests::audio_gap::RtpCapture;
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::node_number;
 use strowger_tests::phone::Phone;
@@ -168,7 +165,8 @@ fn round(
     for pair in 0..PAIRS {
         pairs.push(talk(cluster, server, pair));
     }
-    let capture = Capture::start();
+    // Only the phones' network, and only packets of the size of audio.
+    let capture = RtpCapture::start("bridge", "udp and dst net 127.73.0.96/27 and len = 214");
     let busy = busy_during(BEFORE);
     let killed = match fault {
         Fault::Killed => cluster.kill_process(victim),
@@ -315,84 +313,4 @@ fn after_1970(text: &Value) -> Option<f64> {
             .arg(text.as_str()?),
     );
     (code == 0).then(|| out.trim().parse().ok())?
-}
-
-/// The packets that arrived at one port of a phone.
-struct Stream {
-    /// The longest time between two packets, ms.
-    pause_ms: f64,
-    /// When that pause ended, ms after the kill.
-    back_ms: f64,
-}
-
-/// All UDP packets that arrive at the phones.
-struct Capture {
-    dumpcap: Child,
-    folder: tempfile::TempDir,
-}
-
-impl Capture {
-    fn start() -> Self {
-        let folder = tempfile::tempdir().expect("a temporary folder");
-        let file = folder.path().join("rtp.pcap");
-        // Only the phones' network, and only packets of the size of audio.
-        let filter = "udp and dst net 127.73.0.96/27 and len = 214";
-        let dumpcap = Command::new("dumpcap")
-            .args([
-                "-q", "-P", "-i", "bridge", "-s", "64", "-B", "64", "-f", filter, "-w",
-            ])
-            .arg(&file)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .expect("dumpcap (Debian package wireshark-common) is installed");
-        eventually(SOON, "the capture begins", || {
-            let written = file.metadata().is_ok_and(|file| file.len() > 0);
-            written.then_some(())
-        });
-        Self { dumpcap, folder }
-    }
-
-    fn finish(mut self, killed: f64) -> BTreeMap<SocketAddr, Stream> {
-        let pid = i32::try_from(self.dumpcap.id()).expect("a pid fits");
-        kill(Pid::from_raw(pid), Signal::SIGINT).expect("it runs");
-        self.dumpcap.wait().expect("our own child");
-        read(&self.folder.path().join("rtp.pcap"), killed)
-    }
-}
-
-/// The streams in a capture that had begun before the kill.
-fn read(file: &Path, killed: f64) -> BTreeMap<SocketAddr, Stream> {
-    let bytes = std::fs::read(file).expect("dumpcap has written it");
-    let word = |at: usize| u32::from_ne_bytes(bytes[at..at + 4].try_into().expect("four bytes"));
-    let parts_of_second = match word(0) {
-        0xa1b2_c3d4 => 1e6,
-        0xa1b2_3c4d => 1e9,
-        other => panic!("no pcap file begins with {other:x}"),
-    };
-    let mut times: BTreeMap<SocketAddr, Vec<f64>> = BTreeMap::new();
-    // The file has a header of 24 bytes, and each frame one of 16: Ethernet, IPv4 and UDP follow.
-    let (mut at, mut end) = (24, killed);
-    while at < bytes.len() {
-        end = f64::from(word(at)) + f64::from(word(at + 4)) / parts_of_second;
-        let frame = &bytes[at + 16..];
-        let host = [frame[30], frame[31], frame[32], frame[33]];
-        let port = u16::from_be_bytes([frame[36], frame[37]]);
-        times.entry((host, port).into()).or_default().push(end);
-        at += 16 + word(at + 8) as usize;
-    }
-    times.retain(|_, times| times[0] < killed);
-    let streams = times.into_iter().filter_map(|(to, mut times)| {
-        // A stream that does not come back is silent until the end.
-        times.push(end);
-        let pauses = times.windows(2).map(|pair| (pair[1] - pair[0], pair[1]));
-        let (pause, back) = pauses.max_by(|one, other| one.0.total_cmp(&other.0))?;
-        let stream = Stream {
-            pause_ms: pause * 1_000.0,
-            back_ms: (back - killed) * 1_000.0,
-        };
-        Some((to, stream))
-    });
-    streams.collect()
 }

@@ -18,6 +18,7 @@ mod leads;
 mod pacing;
 mod queue;
 mod rehearse;
+mod sites;
 mod takeover;
 
 use std::fmt::Write as _;
@@ -36,12 +37,13 @@ const CALL_RATE: u32 = 50;
 /// A name for `ONLY`, and the function that appends its section.
 type Part = (&'static str, fn(&mut String));
 
-const PARTS: [Part; 19] = [
+const PARTS: [Part; 20] = [
     ("compare", compare::measure),
     ("centre", centre::measure),
     ("chat", chat::measure),
     ("bots", bots::measure),
     ("gap", gap::measure),
+    ("sites", sites::measure),
     ("takeover", takeover::measure),
     ("queue", queue::measure),
     ("console", console::measure),

@@ -5,14 +5,12 @@
 //! falls silent when its only process is stopped; its kernel still accepts what is sent to it,
 //! like that of a starved or suspended machine.
 
-use std::fs::File;
 use std::net::IpAddr;
 use std::time::Instant;
 
-use nix::sched::{CloneFlags, setns};
 use nix::sys::signal::{Signal, kill};
 
-use super::{Apart, at, pid_of, service};
+use super::{Apart, at, in_namespace, pid_of, service};
 use crate::programs::{ip, run};
 
 /// The address of a card that does not exist (locally administered).
@@ -150,16 +148,7 @@ impl Apart {
 
     /// Runs `act` on a node's machine, as an operator would who cannot reach it otherwise.
     pub fn on_machine<T: Send>(&self, number: u8, act: impl FnOnce() -> T + Send) -> T {
-        let path = format!("/run/netns/{}", self.namespace(number));
-        let there = File::open(path).expect("the namespace is there");
-        std::thread::scope(|scope| {
-            let done = scope.spawn(|| {
-                setns(&there, CloneFlags::CLONE_NEWNET).expect("the test made it");
-                act()
-            });
-            done.join()
-                .expect("what is done there says itself what went wrong")
-        })
+        in_namespace(&self.namespace(number), act)
     }
 
     /// Ends a node with SIGTERM and waits until it is gone.

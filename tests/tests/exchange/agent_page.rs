@@ -192,13 +192,8 @@ pub(super) fn hear_each_other(page: &mut Browser, phone: &Baresip) {
     });
 }
 
-/// The browser's echo canceller may take the fake microphone's beep for an echo of the phone's tone, so it is off.
 pub(super) fn start_softphone(page: &mut Browser) {
-    page.run_in_every_document(
-        "{ const devices = navigator.mediaDevices, open = devices.getUserMedia.bind(devices);
-           const audio = { echoCancellation: false, noiseSuppression: false, autoGainControl: false };
-           devices.getUserMedia = () => open({ audio }) }",
-    );
+    page.disable_audio_processing();
     page.click("#phone-on, #phone-here");
 }
 

@@ -144,6 +144,7 @@ mod transfer;
 mod treatment;
 mod trunk;
 mod two_phones;
+mod two_sites;
 mod upgrade;
 mod vanished;
 mod wide_band;

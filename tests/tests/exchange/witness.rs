@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strowger_tests::cluster::Cluster;
+use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::eventually;
 
@@ -79,4 +79,24 @@ fn call_fails_over_between_two_servers_beside_a_witness() {
             .exists()
     };
     assert_eq!([1, 2, 3].map(has_audio), [true, true, false]);
+}
+
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn witness_hands_leadership_to_a_server() {
+    let mut cluster = Cluster::start("basic.toml");
+    cluster.end(1);
+    cluster.restart_with(1, &[("STROWGER__NODE__WITNESS", "true")]);
+    let api = cluster.api(1);
+    let await_leader = |is_witness: bool| {
+        eventually(SOON, "the expected leader", || {
+            let nodes = api.list("/v1/nodes")?;
+            let leader = nodes.iter().find(|node| node["role"] == "leader")?;
+            node_number(&leader["id"]).filter(|id| (*id == 1) == is_witness)
+        })
+    };
+    // A leader that shuts down picks the lowest node number.
+    cluster.end(await_leader(false));
+    await_leader(true);
+    await_leader(false);
 }

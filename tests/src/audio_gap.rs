@@ -1,0 +1,108 @@
+//! Measures audio gaps from a packet capture.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use crate::poll::eventually;
+
+const START_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The packets that arrived at one port of a phone.
+pub struct Stream {
+    /// The sender of the first packet.
+    pub source: IpAddr,
+    /// The longest time between two packets, ms.
+    pub pause_ms: f64,
+    /// When that pause ended, ms after the fault.
+    pub back_ms: f64,
+}
+
+/// A running capture of RTP over IPv4.
+pub struct RtpCapture {
+    dumpcap: Child,
+    folder: tempfile::TempDir,
+}
+
+impl RtpCapture {
+    /// Captures the packets that match a pcap filter on an Ethernet interface.
+    pub fn start(interface: &str, filter: &str) -> Self {
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let file = folder.path().join("rtp.pcap");
+        let dumpcap = Command::new("dumpcap")
+            .args([
+                "-q", "-P", "-i", interface, "-s", "64", "-B", "64", "-f", filter, "-w",
+            ])
+            .arg(&file)
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()
+            .expect("dumpcap (Debian package wireshark-common) is installed");
+        eventually(START_TIMEOUT, "the capture begins", || {
+            let written = file.metadata().is_ok_and(|file| file.len() > 0);
+            written.then_some(())
+        });
+        Self { dumpcap, folder }
+    }
+
+    /// The streams by destination. `fault` is in seconds since 1970.
+    pub fn finish(mut self, fault: f64) -> BTreeMap<SocketAddr, Stream> {
+        let pid = i32::try_from(self.dumpcap.id()).expect("a pid fits");
+        kill(Pid::from_raw(pid), Signal::SIGINT).expect("it runs");
+        self.dumpcap.wait().expect("our own child");
+        read(&self.folder.path().join("rtp.pcap"), fault)
+    }
+}
+
+impl Drop for RtpCapture {
+    fn drop(&mut self) {
+        let _ = self.dumpcap.kill();
+        let _ = self.dumpcap.wait();
+    }
+}
+
+/// The streams in a capture that had begun before the fault.
+fn read(file: &Path, fault: f64) -> BTreeMap<SocketAddr, Stream> {
+    let bytes = std::fs::read(file).expect("dumpcap has written it");
+    let word = |at: usize| u32::from_ne_bytes(bytes[at..at + 4].try_into().expect("four bytes"));
+    let parts_of_second = match word(0) {
+        0xa1b2_c3d4 => 1e6,
+        0xa1b2_3c4d => 1e9,
+        other => panic!("no pcap file begins with {other:x}"),
+    };
+    let mut times: BTreeMap<SocketAddr, (IpAddr, Vec<f64>)> = BTreeMap::new();
+    // The file has a header of 24 bytes, and each frame one of 16: Ethernet, IPv4 and UDP follow.
+    let (mut at, mut end) = (24, fault);
+    while at < bytes.len() {
+        end = f64::from(word(at)) + f64::from(word(at + 4)) / parts_of_second;
+        let frame = &bytes[at + 16..];
+        let host = [frame[30], frame[31], frame[32], frame[33]];
+        let port = u16::from_be_bytes([frame[36], frame[37]]);
+        let source = IpAddr::from([frame[26], frame[27], frame[28], frame[29]]);
+        let (_, arrivals) = times
+            .entry((host, port).into())
+            .or_insert((source, Vec::new()));
+        arrivals.push(end);
+        at += 16 + word(at + 8) as usize;
+    }
+    times.retain(|_, (_, times)| times[0] < fault);
+    let streams = times.into_iter().filter_map(|(to, (source, mut times))| {
+        // A stream that does not come back is silent until the end.
+        times.push(end);
+        let pauses = times.windows(2).map(|pair| (pair[1] - pair[0], pair[1]));
+        let (pause, back) = pauses.max_by(|one, other| one.0.total_cmp(&other.0))?;
+        let stream = Stream {
+            source,
+            pause_ms: pause * 1_000.0,
+            back_ms: (back - fault) * 1_000.0,
+        };
+        Some((to, stream))
+    });
+    streams.collect()
+}

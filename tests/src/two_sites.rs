@@ -1,0 +1,264 @@
+//! Two buildings and a witness on routed subnets, with BGP and a separate carrier network.
+//!
+//! `tests/machines/two-sites.sh` builds the network. In every scenario, the north building loses its calls to the south
+//! and then gets them back.
+
+mod traffic;
+
+use std::net::{IpAddr, SocketAddr};
+use std::process::Command;
+use std::time::{Duration, SystemTime};
+
+use crate::agent_calls::quantile;
+use crate::apart::site::passwords;
+use crate::apart::{Apart, in_namespace, isolate_thread};
+use crate::api::Api;
+use crate::audio_gap::RtpCapture;
+use crate::poll::eventually;
+use crate::{browser, prerequisite, programs};
+use traffic::Traffic;
+
+const NORTH: u8 = 1;
+const SOUTH: u8 = 2;
+const WITNESS: u8 = 3;
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// How long audio is captured before an event, and after the routes have converged.
+const MARGIN: Duration = Duration::from_secs(2);
+/// RTP and SRTP from the nodes, without RTCP, STUN and DTLS (RFC 7983, RFC 5761).
+const RTP_FILTER: &str = "udp src portrange 20000-29999 and not src net 10.0.0.0/8 \
+    and udp[8] & 0xc0 = 0x80 and (udp[9] < 192 or udp[9] > 223)";
+
+/// What happens to the north building.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fault {
+    /// It loses power while its node leads.
+    LeaderPowerCut,
+    /// It loses power while the south leads.
+    FollowerPowerCut,
+    /// Its link to the leading south is cut. Both still reach the witness and the routers.
+    LinkCut,
+}
+
+/// The longest packet interval of each RTP stream, in ms.
+#[derive(Debug, Default)]
+pub struct Gaps {
+    /// Streams from the addresses that moved.
+    pub moved: Vec<f64>,
+    /// Streams from the other building's addresses.
+    pub other: Vec<f64>,
+}
+
+impl Gaps {
+    /// Markdown cells: count, p50 and p99 of the moved streams, then count and maximum of the others.
+    pub fn cells(&self) -> String {
+        let Self { moved, other } = self;
+        format!(
+            "{} | {:.0} | {:.0} | {} | {:.0}",
+            moved.len(),
+            quantile(moved, 0.5),
+            quantile(moved, 0.99),
+            other.len(),
+            quantile(other, 1.0)
+        )
+    }
+}
+
+/// Runs a scenario with this many outbound calls beside the inbound ones, and asserts that none is harmed. Returns the
+/// gaps of the failover and the failback, or `None` if a prerequisite is missing.
+pub fn run(fault: Fault, outbound_calls: usize) -> Option<[Gaps; 2]> {
+    let chromium = browser::install()?;
+    let mut sites = TwoSites::start()?;
+    sites.elect(if fault == Fault::LeaderPowerCut {
+        NORTH
+    } else {
+        SOUTH
+    });
+    let mut traffic = Traffic::start(&sites, &chromium, outbound_calls);
+    let joins = sites.cluster.said("this node is up");
+
+    let failover = sites.measure(SOUTH, |sites| sites.inject(fault));
+    eprintln!("{fault:?}, failover: {}", failover.cells());
+    traffic.assert_intact(&sites);
+    traffic.call_idle_phone(&sites);
+
+    let failback = sites.measure(NORTH, |sites| sites.repair(fault));
+    eprintln!("{fault:?}, failback: {}", failback.cells());
+    traffic.assert_intact(&sites);
+    for gaps in [&failover, &failback] {
+        assert_eq!(
+            gaps.moved.len() + gaps.other.len(),
+            traffic.streams(),
+            "every stream is captured"
+        );
+    }
+    traffic.finish(&sites);
+    assert_eq!(
+        sites.cluster.said("this node is up"),
+        joins + 1,
+        "only the north rejoins, and only once"
+    );
+    assert!(sites.cluster.panics().is_empty());
+    Some([failover, failback])
+}
+
+/// A building's service address for phones.
+fn office_address(building: u8) -> SocketAddr {
+    ([198, 51, 100, building], 5060).into()
+}
+
+/// A building's service address for the carrier.
+fn carrier_address(building: u8) -> SocketAddr {
+    ([203, 0, 113, building], 5060).into()
+}
+
+fn node_address(number: u8) -> IpAddr {
+    [10, 75, number, 1].into()
+}
+
+struct TwoSites {
+    cluster: Apart,
+}
+
+impl TwoSites {
+    fn start() -> Option<Self> {
+        let setup = programs::repository().join("packaging/setup.sh");
+        let (code, _, error) = programs::run(Command::new(setup).arg("sites"));
+        if code != 0 {
+            prerequisite::missing(format!("BIRD, wirefilter and dumpcap ({error})"));
+            return None;
+        }
+        if let Err(why) = isolate_thread() {
+            prerequisite::missing(format!("root, for network namespaces ({why})"));
+            return None;
+        }
+        let mut sites = Self {
+            cluster: Apart::new(&programs::folder(), WITNESS, node_address),
+        };
+        sites.network(&["up", &std::process::id().to_string()]);
+        for (number, zone) in [(NORTH, "north"), (SOUTH, "south")] {
+            let keys = format!(
+                "zone = \"{zone}\"\n\
+                 bgp_peers = [\"198.51.100.0/24=10.75.{number}.254\", \"203.0.113.0/24=10.76.{number}.254\"]\n"
+            );
+            sites.cluster.write_node_file(number, &keys);
+        }
+        sites
+            .cluster
+            .write_node_file(WITNESS, "zone = \"offsite\"\nwitness = true\n");
+        let site = std::fs::read_to_string(programs::fixture("machines/two-sites.toml"));
+        sites
+            .cluster
+            .bootstrap(&site.expect("a fixture"), &passwords());
+        Some(sites)
+    }
+
+    fn script(&self) -> Command {
+        let mut command = Command::new(programs::fixture("machines/two-sites.sh"));
+        command.arg(self.cluster.name()).arg(self.cluster.file(""));
+        command
+    }
+
+    fn network(&self, arguments: &[&str]) {
+        let (code, _, error) = programs::run(self.script().args(arguments));
+        assert_eq!(code, 0, "two-sites.sh {arguments:?}: {error}");
+    }
+
+    fn api(&self) -> Api {
+        self.cluster.api(SOUTH)
+    }
+
+    /// Runs `act` on a host of the script.
+    fn on<T: Send>(&self, host: &str, act: impl FnOnce() -> T + Send) -> T {
+        in_namespace(&format!("{}-{host}", self.cluster.name()), act)
+    }
+
+    /// Restarts leaders until this building leads, and waits until every address is in its preferred zone.
+    fn elect(&mut self, building: u8) {
+        eventually(2 * TIMEOUT, "the building leads", || {
+            let nodes = self.api().list("/v1/nodes")?;
+            let votes = |role: &str| ["leader", "voter"].contains(&role);
+            nodes
+                .iter()
+                .all(|node| node["state"] == "up" && node["role"].as_str().is_some_and(votes))
+                .then_some(())?;
+            let leader = self.cluster.leader();
+            if leader != building && leader != WITNESS {
+                self.cluster.end(leader);
+                self.cluster.run(leader);
+            }
+            (leader == building).then_some(())
+        });
+        self.await_routes(NORTH);
+    }
+
+    /// Waits until both routers send the north's addresses to `holder`, and the south's to the south.
+    fn await_routes(&self, holder: u8) {
+        for (building, holder) in [(NORTH, holder), (SOUTH, SOUTH)] {
+            for (router, address) in [
+                ("router", office_address(building)),
+                ("carrier", carrier_address(building)),
+            ] {
+                self.network(&[
+                    "await-route",
+                    router,
+                    &address.ip().to_string(),
+                    &holder.to_string(),
+                ]);
+            }
+        }
+    }
+
+    fn inject(&mut self, fault: Fault) {
+        let leads = self.cluster.leader() == NORTH;
+        assert_eq!(
+            leads,
+            fault == Fault::LeaderPowerCut,
+            "the leader is unchanged"
+        );
+        if fault == Fault::LinkCut {
+            self.network(&["link", "down"]);
+        } else {
+            self.network(&["power-off", &NORTH.to_string()]);
+            self.cluster.kill_process(NORTH);
+        }
+    }
+
+    fn repair(&mut self, fault: Fault) {
+        if fault == Fault::LinkCut {
+            self.network(&["link", "up"]);
+        } else {
+            self.network(&["power-on", &NORTH.to_string()]);
+            self.cluster.run(NORTH);
+        }
+    }
+
+    /// Captures the audio at the phones and the carrier while `event` moves the north's addresses to `holder`.
+    fn measure(&mut self, holder: u8, event: impl FnOnce(&mut Self)) -> Gaps {
+        let capture = || RtpCapture::start("uplink", RTP_FILTER);
+        let captures = [capture(), self.on("sbc", capture)];
+        std::thread::sleep(MARGIN);
+        let began = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970");
+        event(self);
+        self.await_routes(holder);
+        std::thread::sleep(MARGIN);
+        let north = [office_address(NORTH).ip(), carrier_address(NORTH).ip()];
+        let mut gaps = Gaps::default();
+        for capture in captures {
+            for stream in capture.finish(began.as_secs_f64()).into_values() {
+                let list = if north.contains(&stream.source) {
+                    &mut gaps.moved
+                } else {
+                    &mut gaps.other
+                };
+                list.push(stream.pause_ms);
+            }
+        }
+        gaps
+    }
+}
+
+impl Drop for TwoSites {
+    fn drop(&mut self) {
+        let _ = self.script().arg("down").status();
+    }
+}

@@ -1,0 +1,246 @@
+//! The calls of a two-site scenario: outbound from UDP phones, and inbound to TLS phones, a browser and its queue.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr};
+use std::path::Path;
+use std::time::Duration;
+
+use super::{NORTH, SOUTH, TIMEOUT, TwoSites, carrier_address, office_address};
+use crate::apart::site::secret;
+use crate::baresip::{Account, Baresip};
+use crate::browser::Browser;
+use crate::cluster::MUSIC_HZ;
+use crate::phone::{Call, Phone};
+use crate::poll::eventually;
+use crate::rtp::Light;
+use crate::talks::Talks;
+use crate::tone;
+
+const PHONES: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 75, 9, 1));
+const SBC: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 9, 0, 1));
+const CALLER_HZ: u32 = 440;
+const PHONE_HZ: u32 = 620;
+const QUEUE: &str = "4008";
+/// An extension, the building where it registers, and the building that receives its call.
+const TLS_CALLS: [(&str, u8, u8); 3] = [
+    ("1031", NORTH, NORTH),
+    ("1032", SOUTH, SOUTH),
+    ("1033", NORTH, SOUTH),
+];
+/// Registers in the north, and is called during the outage.
+const IDLE_EXTENSION: &str = "1034";
+
+pub(super) struct Traffic {
+    outbound: Talks,
+    carrier: Phone,
+    tls: Vec<(Call, Baresip)>,
+    idle: Baresip,
+    desktop: Browser,
+    agent_call: Call,
+    queued: Vec<Call>,
+    positions: BTreeMap<String, Option<u64>>,
+}
+
+impl Traffic {
+    pub(super) fn start(sites: &TwoSites, chromium: &Path, outbound_calls: usize) -> Self {
+        let mut desktop = sign_in(sites, chromium);
+        let carrier = sites.on("sbc", || Phone::new(SBC, "030555010", "", CALLER_HZ));
+        let agent_call = dial(sites, &carrier, NORTH, QUEUE);
+        answer(&mut desktop);
+        let queued = [NORTH, SOUTH, NORTH, SOUTH].map(|building| {
+            let call = dial(sites, &carrier, building, QUEUE);
+            assert_hears(&call, MUSIC_HZ);
+            call
+        });
+        let light = Light::start();
+        let callers = ["1002", "1003"]
+            .map(|user| Phone::new(PHONES, user, &secret(user), PHONE_HZ).served_by(&light));
+        let gateway = sites.on("sbc", || {
+            Phone::at((SBC, 5060).into(), "gateway", "", CALLER_HZ).served_by(&light)
+        });
+        let servers = [NORTH, SOUTH].map(office_address);
+        let outbound =
+            Talks::begin_over(&servers, callers.into(), gateway, 9_555_000, outbound_calls);
+        let idle = tls_phone(IDLE_EXTENSION, NORTH);
+        let tls = TLS_CALLS.map(|(extension, registrar, building)| {
+            let phone = tls_phone(extension, registrar);
+            let call = dial(sites, &carrier, building, &format!("5{extension}"));
+            assert_hears(&call, PHONE_HZ);
+            (call, phone)
+        });
+        let positions = positions(sites);
+        assert_eq!(positions.values().flatten().count(), queued.len());
+        let mut traffic = Self {
+            outbound,
+            carrier,
+            tls: tls.into(),
+            idle,
+            desktop,
+            agent_call,
+            queued: queued.into(),
+            positions,
+        };
+        traffic.assert_intact(sites);
+        traffic
+    }
+
+    /// The number of RTP streams that the nodes send.
+    pub(super) fn streams(&self) -> usize {
+        2 * self.positions.len() - self.queued.len()
+    }
+
+    /// Every call still exists, has its queue position, and has audio in both directions.
+    pub(super) fn assert_intact(&mut self, sites: &TwoSites) {
+        self.outbound.gaps();
+        for (call, phone) in &self.tls {
+            assert_two_way_audio(call, phone);
+        }
+        assert_agent_audio(&self.agent_call, &mut self.desktop);
+        for call in &self.queued {
+            assert_hears(call, MUSIC_HZ);
+        }
+        assert_eq!(positions(sites), self.positions);
+    }
+
+    pub(super) fn call_idle_phone(&mut self, sites: &TwoSites) {
+        let call = dial(sites, &self.carrier, NORTH, &format!("5{IDLE_EXTENSION}"));
+        assert_two_way_audio(&call, &self.idle);
+        call.hang_up();
+        assert!(self.idle.wait_for("CALL_CLOSED", TIMEOUT));
+    }
+
+    /// Ends the calls, serves the queue in order, and checks the CDRs and recordings.
+    pub(super) fn finish(mut self, sites: &TwoSites) {
+        for (call, phone) in &mut self.tls {
+            call.hang_up();
+            assert!(
+                phone.wait_for("CALL_CLOSED", TIMEOUT),
+                "the TLS phone gets the BYE"
+            );
+        }
+        self.outbound.end();
+        self.agent_call.hang_up();
+        for call in &self.queued {
+            answer(&mut self.desktop);
+            eventually(TIMEOUT, "the next caller's music stops", || {
+                (!call.audio().hears(MUSIC_HZ)).then_some(())
+            });
+            assert_agent_audio(call, &mut self.desktop);
+            call.hang_up();
+        }
+        let (api, calls) = (
+            sites.api(),
+            self.outbound.calls + self.carrier.calls().len(),
+        );
+        let cdrs = eventually(TIMEOUT, "every call has a CDR", || {
+            api.cdrs().filter(|cdrs| cdrs.len() >= calls)
+        });
+        assert_eq!(cdrs.len(), calls);
+        for id in self.positions.keys() {
+            let cdr = cdrs
+                .iter()
+                .find(|cdr| cdr["call"] == id.as_str())
+                .expect("the call has a CDR");
+            assert_eq!(cdr["disposition"], "answered", "{cdr}");
+            let path = format!(
+                "/v1/recordings/{}",
+                cdr["recordings"][0].as_str().expect("a recording")
+            );
+            let recording = eventually(2 * TIMEOUT, "both buildings have the recording", || {
+                Some(api.get(&path).ok()?.json).filter(|recording| recording["copies"] == 2)
+            });
+            // A power cut takes the audio that was not replicated yet.
+            let with_losses = recording["length_ms"].as_u64().map(|ms| ms + 3_000);
+            assert!(with_losses >= cdr["talk_ms"].as_u64(), "{recording}\n{cdr}");
+        }
+    }
+}
+
+/// The queue position of each live call, by its ID.
+fn positions(sites: &TwoSites) -> BTreeMap<String, Option<u64>> {
+    let calls = eventually(TIMEOUT, "the call list", || sites.api().list("/v1/calls"));
+    calls
+        .iter()
+        .map(|call| {
+            (
+                call["id"].as_str().expect("an ID").to_owned(),
+                call["position"].as_u64(),
+            )
+        })
+        .collect()
+}
+
+fn dial(sites: &TwoSites, carrier: &Phone, building: u8, number: &str) -> Call {
+    sites.on("sbc", || carrier.call(carrier_address(building), number))
+}
+
+fn tls_phone(extension: &str, building: u8) -> Baresip {
+    let mut phone = Baresip::start_encrypted(&Account {
+        address: PHONES,
+        port: 0,
+        server: Some(office_address(building)),
+        user: extension,
+        password: &secret(extension),
+        transport: "tls",
+        tone_hz: PHONE_HZ,
+        answers: true,
+    });
+    assert!(phone.registers(TIMEOUT));
+    phone
+}
+
+/// Opens the desktop from the north. Its softphone registers there too, at the first service address.
+fn sign_in(sites: &TwoSites, chromium: &Path) -> Browser {
+    let (code, token, error) = sites
+        .cluster
+        .command(&["token", "create", "--role", "agent", "--agent", "a1"]);
+    assert_eq!(code, 0, "{error}");
+    let mut desktop = Browser::start(chromium, (1024, 700));
+    desktop.open(&format!(
+        "{}/agent#token={}",
+        sites.cluster.api(NORTH).base(),
+        token.trim()
+    ));
+    desktop.shows(TIMEOUT, "Signed out");
+    desktop.disable_audio_processing();
+    desktop.click("#phone-on");
+    desktop.shows_in(TIMEOUT, "#phone-state", "ready");
+    desktop.shortcut("i");
+    desktop.shows_in(TIMEOUT, "#state", "Ready");
+    desktop
+}
+
+fn answer(desktop: &mut Browser) {
+    desktop.shows_in(TIMEOUT, "#phone-state", "ringing");
+    desktop.shows_in(TIMEOUT, "#state", "Ringing");
+    desktop.click("#do-answer");
+    desktop.shows_in(TIMEOUT, "#state", "On call");
+}
+
+#[track_caller]
+fn assert_hears(call: &Call, hz: u32) {
+    call.audio().forget();
+    let heard = call.wait(TIMEOUT, |_| call.audio().hears(hz));
+    assert!(heard.is_some(), "no {hz} Hz tone: {:?}", call.view());
+}
+
+#[track_caller]
+fn assert_two_way_audio(call: &Call, phone: &Baresip) {
+    let before = phone.loud_tenths();
+    assert_hears(call, PHONE_HZ);
+    eventually(TIMEOUT, "the TLS phone hears the caller", || {
+        (phone.loud_tenths() >= before + 3).then_some(())
+    });
+}
+
+fn assert_agent_audio(call: &Call, desktop: &mut Browser) {
+    call.audio().forget();
+    eventually(TIMEOUT, "the caller hears the agent", || {
+        let samples = call.audio().heard(Duration::from_secs(2));
+        (tone::loud_stretches(&samples, tone::RATE) > 0).then_some(())
+    });
+    eventually(TIMEOUT, "the agent hears the caller", || {
+        let level = desktop.run("document.getElementById('heard')?.value");
+        level.as_f64().filter(|level| *level > 0.02)
+    });
+}
