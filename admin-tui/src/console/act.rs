@@ -150,7 +150,7 @@ impl App {
         match plan {
             Plan::Now(deed) => return vec![Effect::Do(Box::new(deed))],
             Plan::Sure(deed) => self.mode = Mode::Confirm(Box::new(deed)),
-            Plan::Bulk(run) => self.mode = Mode::Bulk(run),
+            Plan::Bulk(run) => return self.preview_bulk(run),
             Plan::Ask(question) => self.mode = Mode::Ask(question),
             Plan::Fill(form) => self.mode = Mode::Form(form),
             Plan::Form(job) => return vec![Effect::Form(job)],

@@ -532,6 +532,7 @@ impl App {
                     self.return_to_form(&deed, true);
                     vec![Effect::Do(deed)]
                 }
+                KeyCode::Char(':') => self.dispatch(ConsoleKeyAction::Command, now),
                 KeyCode::Char('n' | 'N') | KeyCode::Esc => {
                     let deed = deed.clone();
                     self.return_to_form(&deed, false);

@@ -53,8 +53,8 @@ impl App {
             Mode::Browse => {
                 find_binding(code, self.intended_target(now).map(|target| target.kind)).is_some()
             }
-            // A no does no harm.
-            Mode::Confirm(_) | Mode::Bulk(_) if "nN".contains(letter) => return false,
+            // Cancelling does no harm.
+            Mode::Confirm(_) | Mode::Bulk(_) if "nN:".contains(letter) => return false,
             Mode::Confirm(_) => "yY".contains(letter),
             Mode::Bulk(_) => "yYujkgG".contains(letter),
             Mode::Page(page) => {

@@ -11,6 +11,7 @@ use strowger_api::ops;
 use super::{Plan, UserAction, WriteRequest};
 use crate::console::app::{App, Effect, Mode};
 use crate::console::ask::PromptPurpose;
+use crate::console::form::job::Job;
 use crate::console::grid::CursorMove;
 use crate::console::keys::{BINDINGS, Binding, ConsoleKeyAction, Verb, find_binding};
 use crate::console::need::key_priority;
@@ -82,7 +83,7 @@ pub struct BulkRun {
     pub phase: Phase,
     /// The first row shown.
     pub scroll: usize,
-    /// The site version of its last edit. Further edits and the undo require it, so they overwrite nobody's change.
+    /// The site version of its preview or last edit. Each edit and the undo require it, so they overwrite no other change.
     base: Option<u64>,
 }
 
@@ -95,6 +96,13 @@ impl BulkRun {
             scroll: 0,
             base: None,
         })
+    }
+
+    /// Bases the preview on a site version.
+    pub(super) fn pin(&mut self, version: Option<u64>) {
+        if self.phase == Phase::Preview {
+            self.base = self.base.or(version);
+        }
     }
 
     /// Counts the rows in matching states.
@@ -236,6 +244,14 @@ impl App {
         }
     }
 
+    pub(super) fn preview_bulk(&mut self, run: Box<BulkRun>) -> Vec<Effect> {
+        let needs_base = run.base.is_none() && run.steps.iter().flat_map(|step| &step.action).any(|action| {
+            matches!(&action.order, WriteRequest::Request(_, path, _) if path == ops::site_edit::OPERATION.path)
+        });
+        self.mode = Mode::Bulk(run);
+        Vec::from_iter(needs_base.then_some(Effect::Form(Job::BaseVersion)))
+    }
+
     /// Handles a key while a bulk action is shown.
     pub(in crate::console) fn bulk_key(&mut self, code: KeyCode, now: Instant) -> Vec<Effect> {
         let Mode::Bulk(run) = &mut self.mode else {
@@ -261,6 +277,9 @@ impl App {
             }
             (Phase::Preview, KeyCode::Char('n' | 'N') | KeyCode::Esc)
             | (Phase::Finished, KeyCode::Enter | KeyCode::Esc) => self.mode = Mode::Browse,
+            (Phase::Preview | Phase::Finished, KeyCode::Char(':')) => {
+                return self.dispatch(ConsoleKeyAction::Command, now);
+            }
             (Phase::Running, KeyCode::Esc) => run.phase = Phase::Stopping,
             (Phase::Finished, KeyCode::Char('u')) => return self.undo(now),
             _ => {

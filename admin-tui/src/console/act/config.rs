@@ -338,6 +338,7 @@ impl App {
             (Ok(Outcome::Sections(sections)), _) => {
                 self.site_sections = sections.or(self.site_sections.take())
             }
+            (Ok(Outcome::BaseVersion(version)), Mode::Bulk(run)) => run.pin(version),
             (Ok(Outcome::Listed(loaded)), Mode::Browse) => {
                 return self.follow(self.plan_objects(&loaded));
             }

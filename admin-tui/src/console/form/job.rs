@@ -19,6 +19,8 @@ use crate::limits;
 pub enum Job {
     /// Lists the sections that the user may edit.
     Sections,
+    /// Fetches the active site version, as the base of a bulk edit.
+    BaseVersion,
     /// Loads a page of the configuration history, below this version.
     History(Option<u64>),
     /// Previews a rollback to the first version from the second, active one.
@@ -46,6 +48,8 @@ pub enum Job {
 pub enum Outcome {
     /// The editable sections; `None` if the request failed.
     Sections(Option<Vec<SiteSection>>),
+    /// The active site version; `None` if the request failed.
+    BaseVersion(Option<u64>),
     /// A page of versions.
     History(Vec<SiteVersion>),
     /// The diff of a rollback to this version, if the node provides it.
@@ -91,6 +95,12 @@ fn run(client: &Client, job: Job, to: &Sender<Msg>) -> Result<Outcome, Failure> 
             }) => Some(Vec::new()),
             sections => sections.ok(),
         })),
+        Job::BaseVersion => {
+            let versions = client.call(ops::site_history().param("limit", 1));
+            Ok(Outcome::BaseVersion(
+                versions.ok().and_then(|all| Some(all.first()?.version)),
+            ))
+        }
         Job::History(before) => {
             let request =
                 history().params(&[("before", before.map(|version| version.to_string()))]);

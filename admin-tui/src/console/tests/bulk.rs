@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::console::act::{UserAction, WriteRequest};
+use crate::console::form::job::{Job, Outcome};
 
 const SMALL: (u16, u16) = (80, 24);
 
@@ -59,7 +60,11 @@ fn agents_sort_naturally_and_filter_by_exact_team() {
 #[test]
 fn team_moves_in_one_version_and_back() {
     let mut desk = floor();
-    assert!(desk.keys("@team7\n*vsales\n").is_empty());
+    assert_eq!(
+        desk.keys("@team7\n*vsales\n"),
+        [Effect::Form(Job::BaseVersion)]
+    );
+    desk.send(Msg::Form(Box::new(Ok(Outcome::BaseVersion(Some(7))))));
     assert_shows(&mut desk, "move to queue sales: apply to 15 of 15?");
     let action = sent(desk.keys("y")).expect("a request");
     let edit = |op: &str, queue: &str| json!({ "op": op, "section": "agent", "name": "a7", "values": { "queues": [queue] } });
@@ -67,6 +72,7 @@ fn team_moves_in_one_version_and_back() {
         edits(&action)[..2],
         [edit("add_items", "sales"), edit("remove_items", "客户服务")]
     );
+    assert!(matches!(&action.order, WriteRequest::Request(_, _, body) if body["base"] == 7));
     desk.send(Msg::SiteVersion(8));
     assert_eq!(sent(desk.send(Msg::Outcome(action, Ok(())))), None);
     assert_shows(&mut desk, "15 of 15 done, 0 failed");
@@ -163,4 +169,14 @@ fn a_move_spares_the_next_holder_of_an_agent_id() {
     desk.answer(TopicResponse::Agents(vec![successor]));
     assert_eq!(sent(desk.keys("y")), None);
     assert_shows(&mut desk, "1 failed");
+}
+
+#[test]
+fn a_colon_leaves_a_confirmation_for_the_palette() {
+    for keys in ["3o", "3*o"] {
+        let mut desk = floor();
+        desk.keys(keys);
+        assert_eq!(sent(desk.keys(":call history\n")), None);
+        assert_eq!(desk.app.view, View::History);
+    }
 }
