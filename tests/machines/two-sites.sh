@@ -6,6 +6,8 @@
 #   two-sites.sh NAME DIR down
 #   two-sites.sh NAME DIR power-off N   also kills every process of machine N
 #   two-sites.sh NAME DIR power-on N
+#   two-sites.sh NAME DIR signal N PROGRAM SIGNAL
+#   two-sites.sh NAME DIR run-bird N
 #   two-sites.sh NAME DIR link up|down  the link between the buildings
 #   two-sites.sh NAME DIR await-route ROUTER ADDRESS N
 #
@@ -66,6 +68,10 @@ delay() {
 # Runs BIRD on a host, with the configuration on stdin.
 start_bird() {
     cat >"$dir/bird-$1.conf"
+    run_bird "$1"
+}
+
+run_bird() {
     bird -p -c "$dir/bird-$1.conf"
     background "$1" bird -f -c "$dir/bird-$1.conf" -s "$dir/bird-$1.ctl"
 }
@@ -150,6 +156,12 @@ down-after)
     down
     ;;
 power-off) power_off "$4" ;;
+run-bird) run_bird "$4" ;;
+signal)
+    for pid in $(ip netns pids "$name-$4"); do
+        if grep -qsx "$5" "/proc/$pid/comm"; then kill "-$6" "$pid"; fi
+    done
+    ;;
 power-on) power_on "$4" ;;
 await-route)
     until [[ $(ip_on "$4" route show "$5") = *" via "*".$6.1 "* ]]; do

@@ -37,6 +37,12 @@ pub enum Fault {
     FollowerPowerCut,
     /// Its link to the leading south is cut. Both still reach the witness and the routers.
     LinkCut,
+    /// Its daemon is killed, while its BIRD keeps announcing.
+    DaemonCrash,
+    /// Its daemon is stopped by SIGSTOP, while its BIRD keeps announcing.
+    DaemonHang,
+    /// Its BIRD is killed, while its daemon stays in the cluster.
+    BirdCrash,
 }
 
 /// The longest packet interval of each RTP stream, in ms.
@@ -94,7 +100,7 @@ pub fn run(fault: Fault, outbound_calls: usize) -> Option<[Gaps; 2]> {
     traffic.finish(&sites);
     assert_eq!(
         sites.cluster.said("this node is up"),
-        joins + 1,
+        joins + usize::from(fault != Fault::BirdCrash),
         "only the north rejoins, and only once"
     );
     assert!(sites.cluster.panics().is_empty());
@@ -215,20 +221,32 @@ impl TwoSites {
             fault == Fault::LeaderPowerCut,
             "the leader is unchanged"
         );
-        if fault == Fault::LinkCut {
-            self.network(&["link", "down"]);
-        } else {
-            self.network(&["power-off", &NORTH.to_string()]);
-            self.cluster.kill_process(NORTH);
+        let north = NORTH.to_string();
+        match fault {
+            Fault::LinkCut => self.network(&["link", "down"]),
+            Fault::DaemonCrash => {
+                self.cluster.kill_process(NORTH);
+            }
+            Fault::DaemonHang => self.network(&["signal", &north, "strowgerd", "STOP"]),
+            Fault::BirdCrash => self.network(&["signal", &north, "bird", "KILL"]),
+            Fault::LeaderPowerCut | Fault::FollowerPowerCut => {
+                self.network(&["power-off", &north]);
+                self.cluster.kill_process(NORTH);
+            }
         }
     }
 
     fn repair(&mut self, fault: Fault) {
-        if fault == Fault::LinkCut {
-            self.network(&["link", "up"]);
-        } else {
-            self.network(&["power-on", &NORTH.to_string()]);
-            self.cluster.run(NORTH);
+        let north = NORTH.to_string();
+        match fault {
+            Fault::LinkCut => self.network(&["link", "up"]),
+            Fault::DaemonCrash => self.cluster.run(NORTH),
+            Fault::DaemonHang => self.network(&["signal", &north, "strowgerd", "CONT"]),
+            Fault::BirdCrash => self.network(&["run-bird", &north]),
+            Fault::LeaderPowerCut | Fault::FollowerPowerCut => {
+                self.network(&["power-on", &north]);
+                self.cluster.run(NORTH);
+            }
         }
     }
 

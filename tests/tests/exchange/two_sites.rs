@@ -32,3 +32,21 @@ fn calls_survive_a_power_cut_in_a_followers_building() {
 fn calls_survive_a_link_cut_between_the_buildings() {
     assert_calls_survive(Fault::LinkCut);
 }
+
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn calls_survive_a_daemon_crash_while_bird_announces() {
+    assert_calls_survive(Fault::DaemonCrash);
+}
+
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn calls_survive_a_daemon_hang_while_bird_announces() {
+    assert_calls_survive(Fault::DaemonHang);
+}
+
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn calls_survive_a_bird_crash() {
+    assert_calls_survive(Fault::BirdCrash);
+}
