@@ -104,7 +104,7 @@ impl Core {
         }
         let (request, timeout) = (
             CaRequest::Step { step, force },
-            3 * limits::CA_REQUEST_TIMEOUT,
+            4 * limits::CA_REQUEST_TIMEOUT,
         );
         match self
             .transport
@@ -184,7 +184,7 @@ impl Core {
         let result = tokio::task::spawn_blocking(move || core.reload_identity(set)).await;
         result.map_err(|_| CaError::Unconfirmed)?.map_err(|error| {
             tracing::error!(%error, "cannot update the node identity");
-            CaError::Failed(format!("n{}: {error}", self.node))
+            CaError::Failed(format!("node_{}: {error}", self.node))
         })?;
         Ok(self.cas().version)
     }

@@ -248,7 +248,7 @@ pub enum CaError {
 }
 
 fn node_names(nodes: &[NodeNumber]) -> String {
-    let names: Vec<String> = nodes.iter().map(|node| format!("n{node}")).collect();
+    let names: Vec<String> = nodes.iter().map(|node| format!("node_{node}")).collect();
     names.join(", ")
 }
 

@@ -89,6 +89,8 @@ impl fmt::Debug for Identity {
 
 const FILE: &str = "identity";
 const INCARNATIONS: &str = "incarnations";
+/// 1 January 2026. A machine whose clock is not set yet must not create a CA that has already expired.
+const EARLIEST_FOUNDING_MS: u64 = 1_767_225_600_000;
 const VERSION: u8 = 2;
 /// The version byte of the identity file in a data directory in the postcard format.
 pub const POSTCARD_VERSION: u8 = 1;
@@ -259,7 +261,7 @@ pub fn new(
         return Err(IdentityError::Invalid("node IDs start at 1".into()));
     }
     let cluster = ClusterId(rand::random());
-    let now_ms = crate::raft::wall_clock_ms();
+    let now_ms = crate::raft::wall_clock_ms().max(EARLIEST_FOUNDING_MS);
     let ca = certificate::generate_ca(cluster, name, 0, now_ms, crate::limits::CA_DAYS_DEFAULT)?;
     let key = NodeKey::generate()?;
     let certificate = certificate::sign(

@@ -124,7 +124,7 @@ fn ca_rotates_under_calls_and_a_node_crash() {
     eventually(SOON, "the refusal names the node", || {
         let (code, _, error) = cluster.command(&["ca", "activate"]);
         assert_ne!(code, 0);
-        error.contains("waiting for n3").then_some(())
+        error.contains("waiting for node_3").then_some(())
     });
     cluster.restart(3);
     await_success(&cluster, "strowger ca activate");
