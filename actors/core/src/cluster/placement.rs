@@ -47,7 +47,7 @@ impl<'a> Placement<'a> {
         }
         let may = |node: &&NodeRow| node.is_serving() && !row.barred.contains_key(&node.id);
         let mut eligible: Vec<&NodeRow> = self.nodes.values().filter(may).collect();
-        if row.membership.is_some() {
+        if row.membership.is_some() || eligible.iter().any(|node| self.is_off_link(row, node)) {
             // A draining node that reaches every network beats one that does not.
             let least = eligible.iter().map(|node| self.handicap(row, node)).min();
             eligible.retain(|node| Some(self.handicap(row, node)) == least);
@@ -177,6 +177,7 @@ impl<'a> Placement<'a> {
                 .any(|net| net.prefix_len() < net.max_prefix_len() && net.contains(&row.address))
         };
         (node.zone().is_some() || row.membership.is_some())
+            && !row.routed
             && !has_subnet(node)
             && self.nodes.values().any(has_subnet)
     }
