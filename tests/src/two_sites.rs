@@ -5,6 +5,7 @@
 
 mod traffic;
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::process::Command;
 use std::time::{Duration, SystemTime};
@@ -14,6 +15,7 @@ use crate::apart::site::passwords;
 use crate::apart::{Apart, in_namespace, isolate_thread};
 use crate::api::Api;
 use crate::audio_gap::RtpCapture;
+use crate::cluster::node_number;
 use crate::poll::eventually;
 use crate::{browser, prerequisite, programs};
 use traffic::Traffic;
@@ -81,6 +83,7 @@ pub fn run(fault: Fault, outbound_calls: usize) -> Option<[Gaps; 2]> {
     });
     let mut traffic = Traffic::start(&sites, &chromium, outbound_calls);
     let joins = sites.cluster.said("this node is up");
+    let unaffected = sites.calls_of(SOUTH);
 
     let failover = sites.measure(SOUTH, |sites| sites.inject(fault));
     eprintln!("{fault:?}, failover: {}", failover.cells());
@@ -97,6 +100,11 @@ pub fn run(fault: Fault, outbound_calls: usize) -> Option<[Gaps; 2]> {
             "every stream is captured"
         );
     }
+    assert_eq!(
+        sites.calls_of(SOUTH),
+        unaffected,
+        "the south's calls never move"
+    );
     traffic.finish(&sites);
     assert_eq!(
         sites.cluster.said("this node is up"),
@@ -171,6 +179,16 @@ impl TwoSites {
 
     fn api(&self) -> Api {
         self.cluster.api(SOUTH)
+    }
+
+    /// The ID and ownership epoch of each call that a building carries.
+    fn calls_of(&self, building: u8) -> BTreeSet<String> {
+        let calls = eventually(TIMEOUT, "the call list", || self.api().list("/v1/calls"));
+        let own = calls
+            .iter()
+            .filter(|call| node_number(&call["node"]) == Some(building.into()));
+        own.map(|call| format!("{} {}", call["id"], call["epoch"]))
+            .collect()
     }
 
     /// Runs `act` on a host of the script.
