@@ -71,14 +71,10 @@ pub(crate) async fn monitor(shared: Arc<Shared>, wakes: WakeHub) {
         let (now, mut reports) = (Instant::now(), Vec::new());
         let previous = std::mem::take(&mut report_at);
         for row in &rows {
-            let fault = if unannounced.contains(&row.address) {
-                Some(AddressBarReason::NoBgpSession)
-            } else {
-                // An address without a holder has nothing to lose by another attempt.
-                let has_failed =
-                    row.holder.is_some() && shared.address_hook.has_failed(row.address);
-                has_failed.then_some(AddressBarReason::HookFailed)
-            };
+            let mut causes = rows
+                .iter()
+                .filter(|one| one.address == row.address || moves_pair(&shared, row, one));
+            let fault = causes.find_map(|one| fault_of(&shared, one, &unannounced));
             if !needs_report(&shared, row, fault.is_some()) {
                 continue;
             }
@@ -115,6 +111,41 @@ fn monitored(shared: &Shared) -> Vec<AddressRow> {
         is_active && (row.routed || shared.routing.hook.is_some() || is_reported(shared, row))
     });
     rows.cloned().collect()
+}
+
+fn fault_of(shared: &Shared, row: &AddressRow, unannounced: &[IpAddr]) -> Option<AddressBarReason> {
+    if unannounced.contains(&row.address) {
+        return Some(AddressBarReason::NoBgpSession);
+    }
+    // An address without a holder has nothing to lose by another attempt.
+    let has_failed = row.holder.is_some() && shared.address_hook.has_failed(row.address);
+    has_failed.then_some(AddressBarReason::HookFailed)
+}
+
+/// True if a fault of `ipv6` counts for its IPv4 address too, because only that can move the pair to a node that
+/// serves both. It ends once this node is barred from `ipv6`, so that the node stays a standby for IPv4.
+fn moves_pair(shared: &Shared, ipv4: &AddressRow, ipv6: &AddressRow) -> bool {
+    if ipv6.follows != Some(ipv4.address)
+        || ipv6.membership.is_some()
+        || ipv6.barred.contains_key(&shared.node)
+    {
+        return false;
+    }
+    if ipv4.holder != Some(shared.node) {
+        return ipv4.barred.contains_key(&shared.node);
+    }
+    let state = shared.state.read();
+    let has_emergency = state
+        .nodes
+        .get(&shared.node)
+        .is_some_and(|own| !own.host.pinned.is_empty());
+    let mut others = state
+        .nodes
+        .values()
+        .filter(|node| node.id != shared.node && node.is_serving() && !node.is_leaving());
+    !has_emergency
+        && others
+            .any(|node| !ipv4.barred.contains_key(&node.id) && !ipv6.barred.contains_key(&node.id))
 }
 
 /// True if the row says that this node lacks a BGP session or a working hook.
