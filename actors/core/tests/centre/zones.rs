@@ -4,7 +4,7 @@ use strowger_core::cluster::host::HostReport;
 use strowger_core::cluster::zone::HOLD_DOWN_MS;
 use strowger_core::ids::{CallId, NodeId};
 use strowger_core::site::{FailoverMode, Site};
-use strowger_core::state::command::{Action, Command, Reply};
+use strowger_core::state::command::{Action, Command, Reply, SiteApply};
 
 use crate::cluster::{address_of, epochs, held};
 use crate::harness::{World, address, tenant};
@@ -31,8 +31,15 @@ pub fn edit_site(world: &mut World, change: impl FnOnce(&mut Site)) {
     let row = world.state(|state| state.sites[&tenant()].clone());
     let mut site = Site::clone(&row.site);
     change(&mut site);
+    let apply = SiteApply {
+        site: site.into(),
+        text: String::new(),
+        base: row.version,
+        secrets: Vec::new(),
+        times: world.state(|state| state.hours.values().map(|row| row.times.clone()).collect()),
+    };
     assert!(matches!(
-        world.apply_site(site, row.version),
+        world.propose(Command::SiteApply(apply)),
         Reply::Site { .. }
     ));
 }
