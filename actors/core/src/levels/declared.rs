@@ -4,7 +4,7 @@
 /// Fields added to a type of an earlier level, as `("Struct.field", 3)` or `("Enum::Variant.field", 3)`.
 pub(super) const FIELDS: &[(&str, u32)] = &[
     ("AbandonMessage.waiting_since", 3),
-    ("AbandonedCallerRow.last_call", 3),
+    ("UnreachedRow.last_call", 3),
     ("AccountRow.is_probing", 3),
     ("AccountRow.is_rewound", 3),
     ("AccountSpec.assign_ms", 3),
