@@ -95,9 +95,13 @@ impl App {
     /// The most used sections first.
     fn editable_sections(&self) -> Vec<SiteSection> {
         let assumed = || {
-            layout::ALL
-                .iter()
-                .map(|layout| site::assumed_section(layout.section))
+            let names = layout::ALL.iter().map(|layout| layout.section);
+            names
+                .filter(|name| self.may_configure(name, false))
+                .map(|name| SiteSection {
+                    can_add: self.may_configure(name, true),
+                    ..site::assumed_section(name)
+                })
                 .collect()
         };
         let mut sections = self.site_sections.clone().unwrap_or_else(assumed);
@@ -206,10 +210,14 @@ impl App {
 
     /// False if the user is known not to be permitted to edit a section, or to add to it.
     pub(in crate::console) fn may_configure(&self, section: &str, is_new: bool) -> bool {
-        self.site_sections.as_ref().is_none_or(|all| {
-            all.iter()
-                .any(|one| one.name == section && (one.can_add || !is_new))
-        })
+        let Some(all) = &self.site_sections else {
+            // Until the node has listed the sections, the role decides.
+            let needs_admin =
+                matches!((section, is_new), ("trunk" | "route", _) | ("number", true));
+            return !needs_admin || self.model.permissions.allows(ops::site_apply::OPERATION);
+        };
+        all.iter()
+            .any(|one| one.name == section && (one.can_add || !is_new))
     }
 
     /// Offers other queues' agents, longest idle first, then Ready members, who may only lack a skill.

@@ -13,7 +13,7 @@ const NAME_WIDTH: usize = 11;
 const READING_WIDTHS: [usize; 2] = [16, 10];
 const BAR_WIDTH_MIN: usize = 8;
 
-/// Draws as many gauges as fit for all nodes.
+/// Draws as many gauges as fit for all nodes. A single column that omits some starts with the high readings.
 pub fn node_gauges(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
     let (theme, nodes) = (canvas.theme, &look.model.nodes);
     let lines = (usize::from(area.height) / nodes.len().max(1)).min(8);
@@ -34,7 +34,11 @@ pub fn node_gauges(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) 
     let lines = if columns == 2 { lines.min(5) } else { lines };
     for (top, node) in (0..area.height).step_by(lines).zip(nodes) {
         canvas.put(area, (1, top), &text::sanitise(&node.id), theme.strong());
-        for (y, pair) in (top..).zip(gauges(look, node).chunks(columns).take(lines)) {
+        let mut gauges = gauges(look, node);
+        if columns == 1 && lines < gauges.len() {
+            gauges.sort_by_key(|gauge| !matches!(gauge.tone(), Tone::Warn | Tone::Bad));
+        }
+        for (y, pair) in (top..).zip(gauges.chunks(columns).take(lines)) {
             let mut x = NODE_WIDTH;
             for (gauge, reading) in pair.iter().zip(READING_WIDTHS) {
                 let filled =

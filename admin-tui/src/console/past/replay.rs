@@ -17,7 +17,7 @@ use crate::console::words::english;
 
 /// The columns of the list.
 pub static COLUMNS: [Column; 7] = [
-    left("NAME", 14),
+    left("NAME", 17),
     left("STATE", 9),
     right("TIME", 5),
     right("TOTAL", 5),

@@ -212,6 +212,7 @@ fn table(operation: &Operation, response: &Schema) -> Option<Table> {
             Some(FieldKind::Integer | FieldKind::Number) => right(head, 4),
             Some(FieldKind::Bool) => left(head, 3),
             _ if labels::is_time(field) => left(head, 16),
+            _ if field == "numbers" => left(head, 14),
             _ if index == 0 => priority_column(head, 12),
             _ => left(head, 11),
         }
