@@ -157,6 +157,40 @@ fn link_failure_hands_over_the_group_while_there_is_a_standby() {
 }
 
 #[test]
+fn group_stays_whole_when_every_node_has_an_outage() {
+    for dies in [false, true] {
+        let mut world = cluster(3, [BOTH; 3], with_carrier(&[1, 2, 3]));
+        let (call, first) = (queue_call(&mut world, 1), holder(&world, address(1)));
+        for node in (1..=3).filter(|node| *node != first) {
+            bar(&mut world, node, carrier(1), AddressBarReason::NoBgpSession);
+        }
+        if dies {
+            world.node_down(first, 1);
+        } else {
+            bar(
+                &mut world,
+                first,
+                address(1),
+                AddressBarReason::NoBgpSession,
+            );
+        }
+        assert_ne!(world.row(call).owner.0, first);
+        assert_eq!(facing(&world), carriers([1, 2, 3]));
+        assert!(world.state(|state| state.addresses[&carrier(1)].trouble.is_some()));
+        if !dies {
+            for node in (1..=3).filter(|node| *node != first) {
+                world.node_down(node, 1);
+            }
+            assert_eq!(
+                world.row(call).owner.0,
+                first,
+                "the last node, even without a session"
+            );
+        }
+    }
+}
+
+#[test]
 fn node_without_the_nic_is_the_last_resort() {
     let mut world = cluster(
         3,

@@ -134,6 +134,7 @@ impl NodeLegs {
             .state
             .read()
             .group_members(address)
+            .filter(|row| row.trouble.is_none())
             .map(|row| row.address)
             .collect();
         while !group.iter().all(|one| self.is_bound(*one)) && began.elapsed() < ADDRESS_AWAITED {

@@ -19,6 +19,7 @@ struct Topology<'a> {
     site: &'a Site,
     plan: BTreeMap<IpAddr, GroupMembership>,
     subnets: Vec<IpNet>,
+    bgp_peers: &'a [(IpNet, IpAddr)],
 }
 
 impl Shared {
@@ -33,6 +34,7 @@ impl Shared {
                 site,
                 plan: HostSubnets::new(&state.nodes).plan(site),
                 subnets: own.host.networks.clone(),
+                bgp_peers: &self.routing.bgp_peers,
             }
         };
         let warnings = site.trunks.iter().filter_map(|(name, trunk)| {
@@ -99,6 +101,7 @@ impl Topology<'_> {
             let is_unroutable = errors.any(|why| why.kind() != ErrorKind::AddrNotAvailable);
             return is_unroutable
                 .then(no_route)
+                .or_else(|| self.wrong_egress(&candidates, peer))
                 .or_else(|| self.incomplete_group(first));
         }
         let Ok(source) = route_source(None, peer) else {
@@ -120,6 +123,29 @@ impl Topology<'_> {
                 format!("{peer} is routed through {egress}; add a service address there, or correct the route or the trunk's `network`")
             }),
         }
+    }
+
+    /// A default route can hide a missing one. The trunk may still respond, because another node probes it.
+    fn wrong_egress(&self, addresses: &[IpAddr], peer: IpAddr) -> Option<String> {
+        let routers = self
+            .bgp_peers
+            .iter()
+            .filter(|(routed, _)| addresses.iter().any(|one| routed.contains(one)));
+        let on_link = routers.map(|(_, router)| router).chain(addresses);
+        let own: Vec<IpNet> = on_link
+            .filter(|one| one.is_ipv4() == peer.is_ipv4())
+            .filter_map(|one| subnet_of(&self.subnets, *one))
+            .collect();
+        let expected = own.first()?;
+        let Ok(source) = route_source(None, peer) else {
+            return Some(format!(
+                "there is no route to {peer}; add one through {expected}"
+            ));
+        };
+        let egress = subnet_of(&self.subnets, source).filter(|egress| !own.contains(egress))?;
+        Some(format!(
+            "{peer} is routed through {egress}; add a route through {expected}, unless policy routing covers it"
+        ))
     }
 
     /// Addresses that cannot move may leave a node without one on the network of `facing`.

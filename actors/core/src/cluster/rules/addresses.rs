@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use crate::cluster::address::NodeRow;
+use crate::cluster::address::{AddressRow, NodeRow};
+use crate::cluster::host::AddressBarReason;
 use crate::cluster::placement::Placement;
 use crate::ids::NodeId;
 use crate::state::{State, Wake};
@@ -44,6 +45,39 @@ impl State {
         self.placement().next_holder(row)
     }
 
+    /// The next holder, or else a node that has an outage there, so that the calls recover with its link or session.
+    pub(crate) fn holder_or_last_resort(&self, address: IpAddr) -> Option<NodeId> {
+        self.next_holder(address).or_else(|| {
+            let row = self.addresses.get(&address)?;
+            if let Some(lead) = row.follows {
+                let holder = row.membership.and(self.holder(lead))?;
+                let stays =
+                    row.barred.get(&holder)?.is_outage() && !self.has_group_standby(row, holder);
+                return stays.then_some(holder);
+            }
+            let mut serving = self
+                .nodes
+                .values()
+                .filter(|node| node.is_serving())
+                .map(|node| node.id);
+            serving.find(|node| row.barred.get(node) == Some(&AddressBarReason::NoBgpSession))
+        })
+    }
+
+    /// True if a node other than `holder` could take the whole group of this row.
+    pub(crate) fn has_group_standby(&self, row: &AddressRow, holder: NodeId) -> bool {
+        row.membership.is_some()
+            && !self.is_pinned(row.address)
+            && self.nodes.values().any(|node| {
+                node.id != holder && node.is_serving() && self.can_hold_group(node.id, row.lead())
+            })
+    }
+
+    pub(crate) fn can_hold_group(&self, node: NodeId, lead: IpAddr) -> bool {
+        let mut members = self.addresses.values().filter(|row| row.is_member_of(lead));
+        members.all(|row| !row.barred.contains_key(&node))
+    }
+
     /// True if the holder of an address carries an emergency call there that no other node knows of.
     pub(crate) fn is_pinned(&self, address: IpAddr) -> bool {
         let holder = self
@@ -59,7 +93,8 @@ impl State {
             return;
         };
         row.holder = Some(holder);
-        row.trouble = None;
+        // Only a last resort is barred from the address that it gets.
+        row.trouble = row.barred.remove(&holder);
         row.epoch += 1;
         if let Some(now_s) = now_s {
             // A date beyond 2106 is a clock fault, and must not exhaust the range.

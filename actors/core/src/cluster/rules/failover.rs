@@ -445,7 +445,7 @@ impl State {
     /// Gives every address without a holder to a node that is up.
     pub(crate) fn assign_addresses(&mut self) {
         for address in unheld(&self.addresses) {
-            if let Some(holder) = self.next_holder(address) {
+            if let Some(holder) = self.holder_or_last_resort(address) {
                 self.move_address(address, holder);
             }
         }
@@ -455,7 +455,13 @@ impl State {
     /// Lets addresses that accompany others go where those are.
     pub(crate) fn colocate_paired_addresses(&mut self) {
         let rows = self.addresses.values().filter(|row| row.follows.is_some());
-        let rows = rows.map(|row| (row.address, row.holder, self.next_holder(row.address)));
+        let rows = rows.map(|row| {
+            (
+                row.address,
+                row.holder,
+                self.holder_or_last_resort(row.address),
+            )
+        });
         let astray: Vec<_> = rows.filter(|(_, now, next)| now != next).collect();
         for (address, before, next) in astray {
             if let Some(holder) = next {

@@ -96,20 +96,6 @@ impl State {
         self.settle_groups();
     }
 
-    /// True if a node other than `holder` could take the whole group of this row.
-    pub(crate) fn has_group_standby(&self, row: &AddressRow, holder: NodeId) -> bool {
-        row.membership.is_some()
-            && !self.is_pinned(row.address)
-            && self.nodes.values().any(|node| {
-                node.id != holder && node.is_serving() && self.can_hold_group(node.id, row.lead())
-            })
-    }
-
-    fn can_hold_group(&self, node: NodeId, lead: IpAddr) -> bool {
-        let mut members = self.addresses.values().filter(|row| row.is_member_of(lead));
-        members.all(|row| !row.barred.contains_key(&node))
-    }
-
     /// Brings the placement in line with the plan, as far as live calls and barred nodes allow.
     pub(crate) fn settle_groups(&mut self) {
         let is_settled = |row: &AddressRow| {
