@@ -60,7 +60,12 @@ impl State {
                 .values()
                 .filter(|node| node.is_serving())
                 .map(|node| node.id);
-            serving.find(|node| row.barred.get(node) == Some(&AddressBarReason::NoBgpSession))
+            serving.find(|node| {
+                matches!(
+                    row.barred.get(node),
+                    Some(AddressBarReason::NoBgpSession | AddressBarReason::HookFailed)
+                )
+            })
         })
     }
 
