@@ -15,6 +15,7 @@ use strowger_platform::fault::code;
 use strowger_platform::systemd::{self, WatchdogCheck};
 use tracing::{debug, info, warn};
 
+use super::witness::{LastServerGrace, has_live_server, yield_leadership};
 use crate::Shared;
 use crate::limits;
 
@@ -105,7 +106,7 @@ pub fn start(shared: &Arc<Shared>, wakes: &WakeHub, witness: bool) {
     );
     shared.spawn("lease", lease);
     if witness {
-        shared.spawn("witness", super::witness::yield_leadership);
+        shared.spawn("witness", yield_leadership);
     }
     shared.spawn("membership", move |shared| {
         membership(shared, cluster_duties.clone())
@@ -117,6 +118,7 @@ async fn membership(shared: Arc<Shared>, cluster_duties: ClusterJobs) {
     let mut events = shared.cluster.events();
     let mut applied = shared.cluster.applied();
     let mut noted = None;
+    let mut grace = LastServerGrace::default();
     loop {
         applied.mark_unchanged();
         // A new leader declares nodes down as soon as it has applied what earlier leaders
@@ -132,7 +134,9 @@ async fn membership(shared: Arc<Shared>, cluster_duties: ClusterJobs) {
             }
             Some(_) => {}
         }
-        cluster_duties.declare_dead_nodes().await;
+        if !(cluster_duties.witness && grace.is_active(has_live_server(&shared), Instant::now())) {
+            cluster_duties.declare_dead_nodes().await;
+        }
         cluster_duties.raise_feature_level().await;
         systemd::report_alive(WatchdogCheck::Cluster);
         tokio::select! {
