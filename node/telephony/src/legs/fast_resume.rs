@@ -32,6 +32,8 @@ use crate::audio::playback::leg_key;
 
 /// How long talks wait for their service address to be bound. After that their actors wait for it.
 const ADDRESS_AWAITED: Duration = Duration::from_millis(20);
+/// The same for a routed address, which takes several netlink requests.
+const ROUTED_AWAITED: Duration = Duration::from_millis(100);
 /// How often the address is looked for meanwhile.
 const ADDRESS_LOOK: Duration = Duration::from_micros(200);
 /// How long the announcement of a service address waits for its talks to be connected.
@@ -126,6 +128,18 @@ impl NodeLegs {
         }
         self.connect(&call, talk, open);
         Some(talk)
+    }
+
+    fn lacks_routed_member(&self, address: IpAddr) -> bool {
+        let group: Vec<IpAddr> = self
+            .shared
+            .state
+            .read()
+            .group_members(address)
+            .filter(|row| row.routed && row.trouble.is_none())
+            .map(|row| row.address)
+            .collect();
+        !group.iter().all(|member| self.is_bound(*member))
     }
 
     fn await_address(&self, address: IpAddr, began: Instant) {
@@ -275,6 +289,14 @@ async fn connect_all(shared: Arc<Shared>, mut calls: Vec<CallId>, began: Instant
         rows.map(|row| (row.address, row.address_epoch)).collect()
     };
     let (count, node) = (calls.len(), NodeLegs::new(Arc::clone(&shared)));
+    // Actors that poll for an address would starve the task that acquires it.
+    while anchors
+        .keys()
+        .any(|address| node.lacks_routed_member(*address))
+        && began.elapsed() < ROUTED_AWAITED
+    {
+        tokio::time::sleep(ADDRESS_LOOK).await;
+    }
     let talks = in_parallel(calls, cpu_count(), move |call| {
         if !node.shared.legs.is_prewarmed(*call) {
             node.await_prewarm();
