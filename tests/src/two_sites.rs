@@ -74,7 +74,8 @@ impl Gaps {
 /// Runs a scenario with this many outbound calls beside the inbound ones, and asserts that none is harmed. Returns the
 /// gaps of the failover and the failback, or `None` if a prerequisite is missing.
 pub fn run(fault: Fault, outbound_calls: usize) -> Option<[Gaps; 2]> {
-    let chromium = browser::install()?;
+    browser::install()?;
+    let chromium = programs::fixture("machines/niced-chromium.sh");
     let mut sites = TwoSites::start()?;
     sites.elect(if fault == Fault::LeaderPowerCut {
         NORTH

@@ -104,6 +104,11 @@ impl Traffic {
 
     pub(super) fn call_idle_phone(&mut self, sites: &TwoSites) {
         let call = dial(sites, &self.carrier, NORTH, &format!("5{IDLE_EXTENSION}"));
+        assert!(call.answered(TIMEOUT), "{:?}", call.view());
+        eprintln!(
+            "a call during the outage was answered after {:?}",
+            call.view().began.elapsed()
+        );
         assert_two_way_audio(&call, &self.idle);
         call.hang_up();
         assert!(self.idle.wait_for("CALL_CLOSED", TIMEOUT));
