@@ -83,7 +83,7 @@ pub fn run(fault: Fault, outbound_calls: usize) -> Option<[Gaps; 2]> {
         SOUTH
     });
     let mut traffic = Traffic::start(&sites, &chromium, outbound_calls);
-    let joins = sites.cluster.said("this node is up");
+    let moves = sites.cluster.said("service address acquired");
     let unaffected = sites.calls_of(SOUTH);
 
     let failover = sites.measure(SOUTH, |sites| sites.inject(fault));
@@ -108,9 +108,9 @@ pub fn run(fault: Fault, outbound_calls: usize) -> Option<[Gaps; 2]> {
     );
     traffic.finish(&sites);
     assert_eq!(
-        sites.cluster.said("this node is up"),
-        joins + usize::from(fault != Fault::BirdCrash),
-        "only the north rejoins, and only once"
+        sites.cluster.said("service address acquired"),
+        moves + 4,
+        "the north's two addresses leave and return once"
     );
     assert!(sites.cluster.panics().is_empty());
     Some([failover, failback])

@@ -18,7 +18,8 @@ pub fn measure(text: &mut String) {
          office and carrier routers run BIRD with the shipped configuration, and reach both servers without delay. The \
          buildings share {OUTBOUND_CALLS} recorded trunk calls over UDP, three over TLS with SRTP, one to Chromium, and \
          four queued callers. A gap is a stream's longest interval between two RTP packets, captured at the phones and \
-         the carrier; a lossless stream shows 20 ms.\n\n\
+         the carrier; a lossless stream shows 20 ms. After a link cut, the old holder sends until it learns of its \
+         successor, so a short silence within those packets is not counted.\n\n\
          | Fault | Phase | Streams moved | Gap p50, ms | p99 | Other building's streams | Their max gap, ms |\n|{}\n",
         "---|".repeat(7),
     );
