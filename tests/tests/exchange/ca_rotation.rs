@@ -64,6 +64,24 @@ fn start_calls(cluster: &Cluster) -> Talks {
     Talks::begin_over(cluster.sip(), vec![caller], device, 3_001, 6)
 }
 
+/// Retries, because a nonce goes stale when its service address moves.
+fn await_registration(cluster: &Cluster, node: u64) {
+    let phone = Phone::new(
+        [127, 0, 0, 86].into(),
+        "1002",
+        &cluster.password("1002"),
+        440,
+    );
+    eventually(SOON, "the node accepts the SIP password", || {
+        let service = cluster
+            .sip()
+            .iter()
+            .copied()
+            .find(|service| cluster.holder(*service) == node)?;
+        (phone.register(service, 600) == Some(200)).then_some(())
+    });
+}
+
 fn term(cluster: &Cluster) -> Value {
     cluster.command_list(&["node", "list"])[0]["term"].clone()
 }
@@ -137,7 +155,6 @@ fn ca_rotates_under_calls_and_a_node_crash() {
     assert_trusted_with(&cluster, "n1/data/ca.pem");
     println!("audio gaps in ms: {:.0?}", calls.gaps());
     calls.end();
-    drop(calls);
 
     await_success(&cluster, "strowger doctor | grep 'cluster CA.*warning'");
     let audit = cli(&cluster, "audit");
@@ -153,7 +170,7 @@ fn ca_rotates_under_calls_and_a_node_crash() {
     // SIP passwords and backups still open with the same key after a restart.
     cluster.kill(2);
     cluster.restart(2);
-    start_calls(&cluster).end();
+    await_registration(&cluster, 2);
     await_success(
         &cluster,
         &format!("{backup} --to new --key-to new.key && cmp old.key new.key"),
