@@ -212,6 +212,18 @@ impl Worker {
                 let _ = timeout(backoff(RETRY, failures), desired.changed()).await;
                 failures = failures.saturating_add(1);
                 continue;
+            } else {
+                // The alarm explains the hold-down, so it lasts as long.
+                let until = self.hook.hold_downs.lock().get(&self.address).copied();
+                let left = until.map_or(Duration::ZERO, |until| {
+                    until.saturating_duration_since(Instant::now())
+                });
+                if timeout(left, desired.changed()).await.is_ok() {
+                    continue;
+                }
+                self.hook
+                    .alarms
+                    .clear(code::ADDRESS_HOOK, &self.address.to_string());
             }
             let _ = desired.changed().await;
         }
@@ -242,6 +254,9 @@ impl Worker {
             sleep(backoff(RETRY, attempt - 1)).await;
         }
         self.handovers = 0;
+        self.hook
+            .alarms
+            .clear(code::ADDRESS_HOOK, &self.address.to_string());
         self.hook.hold_downs.lock().remove(&self.address);
         owner.on_acquired(self.address);
     }
@@ -262,7 +277,7 @@ impl Worker {
         self.hook.markers.join(self.address.to_string())
     }
 
-    /// Runs the hook once, and raises or clears its alarm. True on success.
+    /// Runs the hook once, and raises the alarm if it fails. True on success.
     async fn attempt(&self, action: &str, tenure: Tenure, severity: Severity) -> bool {
         let (address, alarms) = (self.address.to_string(), &self.hook.alarms);
         let mut command = Command::new(&self.config.command);
@@ -280,7 +295,6 @@ impl Worker {
                 epoch = tenure.epoch,
                 "address hook succeeded"
             );
-            alarms.clear(code::ADDRESS_HOOK, &address);
             return true;
         };
         warn!(
