@@ -79,7 +79,7 @@ run_bird() {
 # A shipped example with another router ID, up to its neighbours.
 example() {
     sed -e '/^protocol bgp/,$d' -e "s/^router id.*/router id $2;/" -e 's/^log syslog/log stderr/' \
-        -e "s|/usr/share/strowger/bird|$shipped|" "$shipped/$1.conf"
+        -e 's/^# protocol static/protocol static/' -e "s|/usr/share/strowger/bird|$shipped|" "$shipped/$1.conf"
 }
 
 # start_router HOST PREFIX
