@@ -61,6 +61,12 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
         &before.service_addresses,
         &new.service_addresses,
     );
+    set(
+        &mut lines,
+        "routed network",
+        &before.routed_networks,
+        &new.routed_networks,
+    );
     let all = &mut lines;
     let public = |site: &Site| -> BTreeMap<IpAddr, NatSpec> {
         let public = site.public.iter();
