@@ -400,7 +400,19 @@ impl Keeper {
         let mut last = None;
         let mut failed: BTreeMap<NodeNumber, Instant> = BTreeMap::new();
         let most = limits::RECORDED_AT_ONCE;
-        while waiting.recv_many(&mut passages, most).await > 0 {
+        loop {
+            let next = waiting.recv_many(&mut passages, most);
+            match tokio::time::timeout(limits::REPLICA_RETRY, next).await {
+                Ok(0) => return,
+                Ok(_) => {}
+                // Nothing is being recorded, so no successful copy will clear the alarm.
+                Err(_) => {
+                    if self.has_replica_target() {
+                        self.tell_single(false);
+                    }
+                    continue;
+                }
+            }
             let request = PeerRequest::Record(std::mem::take(&mut passages));
             let mut others = self.others(last);
             failed.retain(|_, at| at.elapsed() < limits::REPLICA_RETRY);
@@ -420,6 +432,19 @@ impl Keeper {
             let is_alone = self.cluster.members().len() < 2;
             self.tell_single(last.is_none() && !is_alone);
         }
+    }
+
+    /// True if another live node can store recordings, or the cluster has no other that could.
+    fn has_replica_target(&self) -> bool {
+        let (own, alive) = (self.cluster.node(), self.others(None));
+        let state = self.state.read();
+        let mut servers = state
+            .nodes
+            .values()
+            .filter(|node| node.id.0 != own && !node.witness)
+            .peekable();
+        servers.peek().is_none()
+            || servers.any(|node| alive.contains(&node.id.0) && node.host.disk != DiskStatus::Full)
     }
 
     /// The other live nodes, those in other zones first. Among equals, the one that took the last chunks leads, then those
@@ -453,9 +478,6 @@ impl Keeper {
             tokio::time::sleep(limits::RECORDINGS_SWEPT).await;
             if self.recordings.has_disk_space() {
                 self.tell_stopped(false);
-            }
-            if !self.others(None).is_empty() {
-                self.tell_single(false);
             }
             let (own, woken) = (Arc::clone(&self), wakes.take());
             let swept = tokio::task::spawn_blocking(move || own.sweep_now(&woken));
