@@ -56,6 +56,18 @@ impl Check {
         self
     }
 
+    /// For findings about other nodes. Without a leader, this node cannot tell their failure from a partition.
+    fn needs_leader(mut self, nodes: &[Node]) -> Self {
+        let has_findings = matches!(self.outcome, Outcome::Wrong | Outcome::Warning);
+        if has_findings && nodes.iter().all(|node| node.role != "leader") {
+            self.detail += " (as seen from this node, which may be partitioned)";
+            if reaches_majority(nodes) {
+                self.outcome = Outcome::Unknown;
+            }
+        }
+        self
+    }
+
     /// For a check of what the nodes report about themselves.
     fn needs_all(mut self, nodes: &[Node]) -> Self {
         let silent = nodes.iter().filter(|node| node.applied.is_none());
@@ -90,7 +102,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
     let calls = visible::<CallAudioQuality>(session, ops::call_list().cast())?.unwrap_or_default();
     let mut checks = vec![
         urls_answer(session),
-        nodes_answer(&nodes),
+        nodes_answer(&nodes).needs_leader(&nodes),
         one_leader(&nodes),
         lag_is_small(&nodes).needs_all(&nodes),
         one_version(&nodes).needs_all(&nodes),
@@ -98,7 +110,9 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
             .needs_quorum(&overview.alarms)
             .needs_all(&nodes),
         certificates_last(&nodes, jiff::Timestamp::now(), &zone).needs_all(&nodes),
-        addresses_are_held(&cluster, &nodes).needs_quorum(&overview.alarms),
+        addresses_are_held(&cluster, &nodes)
+            .needs_leader(&nodes)
+            .needs_quorum(&overview.alarms),
         figures_add_up(&figures),
         invariants_hold(&overview),
         reachability::check_registrations(&overview.alarms).needs_quorum(&overview.alarms),
@@ -271,6 +285,14 @@ fn clocks_agree(alarms: &[Alarm]) -> Check {
     )
 }
 
+const PARTITIONED: &str = "this node reaches a majority but no leader: it is partitioned from the leader, or an \
+                           election is running; run `strowger doctor` against another node";
+
+fn reaches_majority(nodes: &[Node]) -> bool {
+    let voters = || nodes.iter().filter(|node| node.role != "learner");
+    voters().filter(|node| node.applied.is_some()).count() * 2 > voters().count()
+}
+
 fn one_leader(nodes: &[Node]) -> Check {
     let leaders: Vec<&str> = nodes
         .iter()
@@ -279,7 +301,11 @@ fn one_leader(nodes: &[Node]) -> Check {
         .collect();
     let wrong = match leaders.len() {
         1 => Vec::new(),
-        0 => vec!["no leader: quorum is lost, so new calls are rejected".to_owned()],
+        0 if reaches_majority(nodes) => vec![PARTITIONED.to_owned()],
+        0 => vec![
+            "no leader: quorum is lost or this node is partitioned, so it rejects new calls"
+                .to_owned(),
+        ],
         _ => vec![leaders.join(" and ")],
     };
     check("one leader", &wrong, leaders.join(""))

@@ -300,3 +300,23 @@ fn acknowledgement_does_not_hide_a_broken_invariant() {
     assert_eq!(no_alarms(&overview).outcome, Outcome::Note);
     assert_eq!(invariants_hold(&overview).outcome, Outcome::Wrong);
 }
+
+#[test]
+fn a_partitioned_node_does_not_claim_that_quorum_is_lost() {
+    let mut nodes = ["node_1", "node_2", "node_3"].map(|id| Node {
+        role: "voter".to_owned(),
+        ..node(id, 5, "a")
+    });
+    nodes[1].applied = None;
+    assert_eq!(one_leader(&nodes).detail, PARTITIONED);
+    assert_eq!(
+        nodes_answer(&nodes).needs_leader(&nodes).outcome,
+        Outcome::Unknown
+    );
+    nodes[2].applied = None;
+    assert!(one_leader(&nodes).detail.contains("quorum is lost"));
+    assert_eq!(
+        nodes_answer(&nodes).needs_leader(&nodes).outcome,
+        Outcome::Wrong
+    );
+}

@@ -18,7 +18,9 @@ pub(super) fn run(session: &Session, nodes: &[Node], alarms: &[Alarm]) -> Option
     }
     problems.extend(with_remedy(alarms, "SW1239"));
     Some(match visible(session, ops::zone_list()) {
-        Ok(zones) => assess(&zones?, problems).needs_quorum(alarms),
+        Ok(zones) => assess(&zones?, problems)
+            .needs_leader(nodes)
+            .needs_quorum(alarms),
         Err(failure) => unknown(failure.to_string()),
     })
 }
