@@ -388,7 +388,12 @@ fn phones(site: &Site) -> Vec<String> {
         let names = secure.join(", ");
         lines.push(format!("TLS only: {names}"));
     }
-    let addresses = words::list(&site.service_addresses).replace(',', " or ");
+    let default_network = site
+        .addresses_by_network()
+        .into_iter()
+        .next()
+        .unwrap_or_default();
+    let addresses = words::list(&default_network).replace(',', " or ");
     lines.push(format!("SIP server: {addresses}"));
     lines.extend(
         site.web
