@@ -9,6 +9,7 @@ use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::eventually;
+use strowger_tests::programs::ip;
 
 use crate::agent_page::{await_state, hear_each_other, start_softphone};
 use crate::apart::{SOON, answers, hears, phone, site};
@@ -44,8 +45,14 @@ fn browser_call(owner: u8) -> Option<(Apart, Browser, Baresip)> {
         &cluster,
         &["token", "create", "--role", "agent", "--agent", "a1"],
     );
-    // For DevTools.
-    ip("address add 127.0.0.1/32 dev lo").expect("the test's own namespace");
+    // DevTools needs 127.0.0.1, but the nodes' addresses must not become local.
+    for command in [
+        "link set lo up",
+        "address del 127.0.0.1/8 dev lo",
+        "address add 127.0.0.1/32 dev lo",
+    ] {
+        ip(command).expect("the test's own namespace");
+    }
     let mut page = Browser::start(&chromium, (1024, 700));
     page.run_in_every_document(INSTRUMENTATION);
     page.open(&format!(
@@ -163,6 +170,20 @@ fn tls_call(owner: u8) -> Option<(Apart, Baresip, Phone, Call)> {
     Some((cluster, agent, caller, call))
 }
 
+/// The phone registers at its backup server, and gets the caller back.
+fn assert_reconnects(cluster: &Apart, agent: &mut Baresip, call: &Call) {
+    call.audio().forget();
+    let account = format!(
+        "<sip:1001@{};transport=tls>;auth_pass={};regint=60;answermode=auto;mediaenc=srtp",
+        service(2).ip(),
+        secret("1001")
+    );
+    agent.command("uanew", &account);
+    hears(call, AGENT_HZ, "reconnected");
+    call.hang_up();
+    one_record(cluster, "4008");
+}
+
 #[test]
 #[ignore = "make test-long PART=failover"]
 fn tls_agent_gets_the_caller_back_after_registering_elsewhere() {
@@ -172,16 +193,7 @@ fn tls_agent_gets_the_caller_back_after_registering_elsewhere() {
     let failed_at = cluster.pull_plug(1);
     hears(&call, MUSIC_HZ, "on hold");
     println!("music after {:?}", failed_at.elapsed());
-    call.audio().forget();
-    let account = format!(
-        "<sip:1001@{};transport=tls>;auth_pass={};regint=60;answermode=auto;mediaenc=srtp",
-        service(2).ip(),
-        secret("1001")
-    );
-    agent.command("uanew", &account);
-    hears(&call, AGENT_HZ, "reconnected");
-    call.hang_up();
-    one_record(&cluster, "4008");
+    assert_reconnects(&cluster, &mut agent, &call);
 }
 
 #[test]
@@ -190,14 +202,11 @@ fn tls_agent_keeps_the_caller_of_a_drained_node() {
     let Some((cluster, mut agent, _caller, call)) = tls_call(1) else {
         return;
     };
-    agent.forget();
     let (code, _, err) = cluster.command(&["node", "drain", "1", "--within-s", "0"]);
     assert!(code == 0 || err.contains("SW0913"), "{err}");
-    assert!(agent.wait_for("CALL_ESTABLISHED", SOON), "{}", agent.log());
-    call.audio().forget();
-    hears(&call, AGENT_HZ, "reconnected");
-    call.hang_up();
-    one_record(&cluster, "4008");
+    hears(&call, MUSIC_HZ, "on hold");
+    cluster.wait_at_home();
+    assert_reconnects(&cluster, &mut agent, &call);
 }
 
 #[test]

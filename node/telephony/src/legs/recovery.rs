@@ -40,6 +40,8 @@ pub(super) struct Recovery {
     /// The Replaces header of the current INVITE.
     pub(super) replaces: Option<String>,
     is_dialling: bool,
+    /// The last INVITE did not reach the phone.
+    is_undelivered: bool,
 }
 
 impl Recovery {
@@ -47,6 +49,8 @@ impl Recovery {
     pub(super) fn absorbs(&mut self, event: &LegEvent) -> bool {
         let has_ended = matches!(event, LegEvent::Ended { .. });
         self.is_dialling &= !has_ended;
+        self.is_undelivered |=
+            matches!(event, LegEvent::Ended { cause, .. } if matches!(cause.status, 408 | 503));
         has_ended || matches!(event, LegEvent::Alerting { .. } | LegEvent::Renewed { .. })
     }
 }
@@ -145,6 +149,8 @@ pub(super) fn begin(shared: &Arc<Shared>, leg: LegId, loss: Loss) -> Option<()> 
         old,
         requests,
         has_bye: false,
+        last_attempt: None,
+        dead_targets: Vec::new(),
         began: Instant::now(),
         // Replacing a call that the phone holds would open its microphone unasked.
         next: if was_held { Step::Ring } else { Step::Replace },
@@ -172,6 +178,9 @@ struct Redial {
     has_bye: bool,
     began: Instant,
     next: Step,
+    last_attempt: Option<(LegTarget, Step)>,
+    /// Registrations that look valid, but whose connection is closed.
+    dead_targets: Vec<LegTarget>,
 }
 
 impl Redial {
@@ -198,7 +207,18 @@ impl Redial {
 
     /// `None` once the recovery is over.
     async fn step(&mut self) -> Option<()> {
-        let (call, is_dialling) = self.current()?;
+        let (
+            call,
+            Recovery {
+                is_dialling,
+                is_undelivered,
+                ..
+            },
+        ) = self.current()?;
+        if let Some((target, step)) = self.last_attempt.take_if(|_| is_undelivered) {
+            self.dead_targets.push(target);
+            self.next = step;
+        }
         // A phone that accepts Replaces sends a BYE too.
         if self.has_hung_up() && !is_dialling {
             return self.end_leg(Cause::NORMAL);
@@ -218,6 +238,7 @@ impl Redial {
         let Some((target, is_same_phone)) = self.target(&call) else {
             return Some(());
         };
+        self.last_attempt = Some((target.clone(), self.next));
         if is_same_phone
             && let Some(old) = &self.old
             && let Ok((route, flow)) = self.node.invite_route(&call, self.leg, &target)
@@ -245,11 +266,10 @@ impl Redial {
         self.invite(target, None)
     }
 
-    /// The call, and whether an INVITE is pending.
-    fn current(&self) -> Option<(CallRow, bool)> {
+    fn current(&self) -> Option<(CallRow, Recovery)> {
         let shared = &self.node.shared;
-        let read = |entry: &mut LegEntry| Some((entry.call, entry.recovery.as_ref()?.is_dialling));
-        let (call, is_dialling) = shared.legs.with_entry(self.leg, read)??;
+        let read = |entry: &mut LegEntry| Some((entry.call, entry.recovery.clone()?));
+        let (call, recovery) = shared.legs.with_entry(self.leg, read)??;
         let call = shared
             .state
             .read()
@@ -257,7 +277,7 @@ impl Redial {
             .get(&call)
             .filter(|call| self.owns(call))?
             .clone();
-        Some((call, is_dialling))
+        Some((call, recovery))
     }
 
     /// Responds to the requests in the old dialog. True after a BYE.
@@ -294,14 +314,15 @@ impl Redial {
     fn target(&self, call: &CallRow) -> Option<(LegTarget, bool)> {
         let row = call.leg(self.leg)?;
         if let Some(fixed) = row.target.as_ref().filter(|target| target.flow.is_none()) {
-            return Some((fixed.clone(), true));
+            return self.dead_targets.is_empty().then(|| (fixed.clone(), true));
         }
         let state = self.node.shared.state.read();
-        let all = bindings::of_leg(&state, call, self.leg);
+        let all = bindings::of_leg(&state, call, self.leg).iter();
+        let all = all.filter(|binding| !self.dead_targets.contains(&binding.target()));
         let reachable = all
-            .iter()
+            .clone()
             .filter(|binding| bindings::is_reachable(&state, binding));
-        let responsive = all.iter().filter(|_| self.loss == Loss::Rejected);
+        let responsive = all.filter(|_| self.loss == Loss::Rejected);
         let same = bindings::of_dialog(reachable.clone(), &self.dialog)
             .or_else(|| bindings::of_dialog(responsive, &self.dialog));
         let other = reachable.max_by_key(|binding| binding.seen_at);
@@ -313,7 +334,8 @@ impl Redial {
         let shared = &self.node.shared;
         let (mut call, _) = self.current()?;
         // Each recovery has a commit of its own, so the log index makes the token unique.
-        let serial = shared.state.read().meta.index * 2 + u64::from(replaces.is_some());
+        let retries = u64::try_from(self.dead_targets.len()).ok()?;
+        let serial = (shared.state.read().meta.index + retries) * 2 + u64::from(replaces.is_some());
         call.epoch = REDIAL_EPOCHS | u32::try_from(serial % u64::from(REDIAL_EPOCHS)).ok()?;
         let caller = call.from.extension.clone();
         let row = call.leg_mut(self.leg)?;
@@ -325,6 +347,7 @@ impl Redial {
             *entry.recovery.as_mut()? = Recovery {
                 replaces,
                 is_dialling: true,
+                is_undelivered: false,
             };
             Some(entry.session.take())
         })??;
