@@ -10,6 +10,9 @@
 #   two-sites.sh NAME DIR run-bird N
 #   two-sites.sh NAME DIR link up|down  the link between the buildings
 #   two-sites.sh NAME DIR await-route ROUTER ADDRESS N
+#   two-sites.sh NAME DIR north-uplink up|down    between the north's LAN and the router
+#   two-sites.sh NAME DIR north-witness up|down   the north's route to the witness
+#   two-sites.sh NAME DIR await-release ADDRESS   until the north no longer has it
 #
 #   phones 10.75.9.0/24 ── router ── 20 ms ── 3: witness 10.75.3.1
 #                          /    \
@@ -17,6 +20,7 @@
 #                 10.76.1.1 \  / 10.76.2.1
 #                         carrier ── sbc 10.9.0.1
 #
+# The host desk, 10.75.1.2, is on the north's LAN and reaches its node without the router.
 # Delays are one-way. Every cable passes through a switch, so no failure shows as carrier loss.
 set -euo pipefail
 PATH=$PATH:/usr/sbin
@@ -116,7 +120,7 @@ power_off() {
 
 up() {
     [ "$(ip -o link show up | grep -vc ': lo:')" = 0 ] || { echo "run this in a new network namespace" >&2; exit 2; }
-    for host in switch router carrier sbc; do add_host "$host"; done
+    for host in switch router carrier sbc desk; do add_host "$host"; done
     setsid -f "$0" "$name" "$dir" down-after "$1" </dev/null >/dev/null 2>&1
     for segment in lan1 lan2 lan3 wan link1 link2 trunk1 trunk2 core; do
         ip_on switch link add name "$segment" up type bridge
@@ -133,6 +137,8 @@ up() {
     plug carrier core core 10.9.0.254
     plug sbc uplink core 10.9.0.1
     ip_on sbc route add default via 10.9.0.254
+    plug desk lan lan1 10.75.1.2
+    ip_on desk route add 198.51.100.1 via 10.75.1.1
 
     ip link set lo up
     ip link add uplink up type veth peer name phones netns "$name-router"
@@ -146,7 +152,7 @@ up() {
     for machine in 1 2 3; do power_on "$machine"; done
 }
 
-down() { for host in 1 2 3 router carrier sbc switch; do remove_host "$host"; done; }
+down() { for host in 1 2 3 router carrier sbc desk switch; do remove_host "$host"; done; }
 
 case $3 in
 up) up "$4" ;;
@@ -168,6 +174,18 @@ await-route)
         [ "$SECONDS" -lt 60 ] || { ip_on "$4" route >&2; exit 1; }
         sleep 0.2
     done
+    ;;
+await-release)
+    while [ -n "$(ip_on 1 address show to "$4")" ]; do
+        [ "$SECONDS" -lt 60 ] || { ip_on 1 route show table 7400 >&2; exit 1; }
+        sleep 0.2
+    done
+    ;;
+north-uplink)
+    if [ "$4" = up ]; then ip_on switch link set router-lan1 master lan1; else ip_on switch link set router-lan1 nomaster; fi
+    ;;
+north-witness)
+    if [ "$4" = up ]; then ip_on 1 route delete 10.75.3.1; else ip_on 1 route add blackhole 10.75.3.1; fi
     ;;
 link)
     if [ "$4" = up ]; then ip_on switch link set tap-link1 master link1; else ip_on switch link set tap-link1 nomaster; fi

@@ -3,6 +3,7 @@
 //! `tests/machines/two-sites.sh` builds the network. In every scenario, the north building loses its calls to the south
 //! and then gets them back.
 
+pub mod isolation;
 mod traffic;
 
 use std::collections::BTreeSet;

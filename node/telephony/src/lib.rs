@@ -205,6 +205,7 @@ pub struct Shared {
     pub interfaces: Arc<interface::Interfaces>,
     /// The same for routed addresses.
     host_routes: HostRoutes,
+    fallbacks: Arc<survivability::fallback::FallbackAddresses>,
     routing: RoutingConfig,
     /// Moves addresses in the operator's network.
     pub address_hook: Arc<AddressHook>,
@@ -332,7 +333,7 @@ impl Telephony {
             Arc::clone(&parts.vault),
             conditions.clone(),
         );
-        let (names, interfaces) = (Arc::default(), Arc::default());
+        let (names, interfaces, fallbacks) = (Arc::default(), Arc::default(), Arc::default());
         let address_hook = Arc::new(AddressHook::new(
             parts.routing.hook.clone(),
             parts.node,
@@ -390,6 +391,7 @@ impl Telephony {
                 disk: parts.disk.clone(),
                 interfaces: Arc::clone(&interfaces),
                 host_routes: HostRoutes::default(),
+                fallbacks: Arc::clone(&fallbacks),
                 routing: parts.routing.clone(),
                 address_hook: Arc::clone(&address_hook),
                 runtime: tokio::runtime::Handle::current(),

@@ -17,9 +17,9 @@ use crate::talks::Talks;
 use crate::tone;
 
 const PHONES: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 75, 9, 1));
-const SBC: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 9, 0, 1));
-const CALLER_HZ: u32 = 440;
-const PHONE_HZ: u32 = 620;
+pub(super) const SBC: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 9, 0, 1));
+pub(super) const CALLER_HZ: u32 = 440;
+pub(super) const PHONE_HZ: u32 = 620;
 const QUEUE: &str = "4008";
 /// An extension, the building where it registers, and the building that receives its call.
 const TLS_CALLS: [(&str, u8, u8); 3] = [
@@ -223,7 +223,7 @@ fn answer(desktop: &mut Browser) {
 }
 
 #[track_caller]
-fn assert_hears(call: &Call, hz: u32) {
+pub(super) fn assert_hears(call: &Call, hz: u32) {
     call.audio().forget();
     let heard = call.wait(TIMEOUT, |_| call.audio().hears(hz));
     assert!(heard.is_some(), "no {hz} Hz tone: {:?}", call.view());

@@ -42,3 +42,9 @@ fn calls_survive_a_daemon_hang_while_bird_announces() {
 fn calls_survive_a_bird_crash() {
     assert_calls_survive(Fault::BirdCrash);
 }
+
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn isolated_building_places_emergency_calls_over_its_carrier_circuit() {
+    two_sites::isolation::call_emergency_service();
+}

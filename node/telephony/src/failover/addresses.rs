@@ -147,16 +147,7 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
         remove_stale_routes(shared, &held).await;
     }
     release_routes(shared, endpoint, &rows).await;
-    let bound: BTreeSet<IpAddr> = endpoint.bound_addresses().into_iter().collect();
-    for address in bound.difference(&held) {
-        release(shared, endpoint, *address).await;
-    }
-    for address in shared.interfaces.added_addresses() {
-        // The address was put on an interface and could not be bound since.
-        if !held.contains(&address) {
-            shared.interfaces.remove_address(address).await;
-        }
-    }
+    let bound = release_unheld(shared, endpoint, &held).await;
     notes.kept.retain(|address| held.contains(address));
     notes.trouble.retain(|address, _| held.contains(address));
     let mut done = true;
@@ -192,6 +183,28 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
     }
     republish(shared, notes, &rows, &endpoint.bound_addresses());
     done
+}
+
+/// Releases what this node does not hold, except fallback addresses in use. Returns what was bound before.
+async fn release_unheld(
+    shared: &Shared,
+    endpoint: &Endpoint,
+    held: &BTreeSet<IpAddr>,
+) -> BTreeSet<IpAddr> {
+    shared.release_fallbacks(endpoint).await;
+    let bound: BTreeSet<IpAddr> = endpoint.bound_addresses().into_iter().collect();
+    for address in bound.difference(held) {
+        if !shared.fallbacks.contains(*address) {
+            release(shared, endpoint, *address).await;
+        }
+    }
+    for address in shared.interfaces.added_addresses() {
+        // The address was put on an interface and could not be bound since.
+        if !held.contains(&address) {
+            shared.interfaces.remove_address(address).await;
+        }
+    }
+    bound
 }
 
 /// Announces a bound address once its calls have resumed, and resets the connections to its last holder.

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use futures_util::TryStreamExt;
+use ipnet::IpNet;
 use rtnetlink::Handle;
 use rtnetlink::packet_route::AddressFamily;
 use rtnetlink::packet_route::route::{RouteAttribute, RouteMessage, RouteType};
@@ -84,8 +85,8 @@ impl HostRoutes {
         }
     }
 
-    /// Stops using the addresses for which a router reports a newer holder.
-    pub async fn yield_superseded(&self) {
+    /// Stops using the addresses for which one of their own routers reports a newer holder.
+    pub async fn yield_superseded(&self, bgp_peers: &[(IpNet, IpAddr)]) {
         let Some(netlink) = self.netlink.get() else {
             return;
         };
@@ -102,7 +103,10 @@ impl HostRoutes {
         let routes = learned_routes(netlink).await;
         for (address, entry) in self.held.lock().await.iter_mut() {
             let own = entry.metric.unwrap_or(0);
-            if !entry.is_yielded && routes.iter().any(|route| supersedes(route, *address, own)) {
+            let is_superseded = routes.iter().any(|route| {
+                supersedes(route, *address, own) && is_from_own_router(route, *address, bgp_peers)
+            });
+            if !entry.is_yielded && is_superseded {
                 warn!(%address, "the routers prefer a newer holder of this service address; releasing it");
                 entry.is_yielded = true;
                 block_source(netlink, *address).await;
@@ -230,6 +234,28 @@ fn supersedes(route: &RouteMessage, address: IpAddr, own: u32) -> bool {
         .attributes
         .contains(&RouteAttribute::Destination(address.into()))
         && route.attributes.iter().any(is_lower)
+}
+
+/// The gateways of a learned route are the routers that report it. Those of another network may see a successor that
+/// this address's peers cannot reach. Without `bgp_peers` or a gateway, every route counts.
+fn is_from_own_router(
+    route: &RouteMessage,
+    address: IpAddr,
+    bgp_peers: &[(IpNet, IpAddr)],
+) -> bool {
+    let mut gateways: Vec<&RouteAttribute> = route.attributes.iter().collect();
+    for attribute in &route.attributes {
+        if let RouteAttribute::MultiPath(hops) = attribute {
+            gateways.extend(hops.iter().flat_map(|hop| &hop.attributes));
+        }
+    }
+    gateways.retain(|one| matches!(one, RouteAttribute::Gateway(_)));
+    let own: Vec<RouteAttribute> = bgp_peers
+        .iter()
+        .filter(|(network, _)| network.contains(&address))
+        .map(|(_, router)| RouteAttribute::Gateway((*router).into()))
+        .collect();
+    own.is_empty() || gateways.is_empty() || gateways.into_iter().any(|one| own.contains(one))
 }
 
 /// An IPv6 socket keeps sending from a removed address, so a policy rule has to drop its packets.

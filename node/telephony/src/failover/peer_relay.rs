@@ -207,7 +207,9 @@ pub fn forward_to_holder(shared: &Shared, flow: Flow, bytes: Bytes) -> bool {
         ),
         None if flow.protocol == Protocol::Udp => shared.endpoint().is_some_and(|endpoint| {
             let mut own = endpoint.bound_addresses().into_iter();
-            let own = own.find(|own| own.is_ipv4() == flow.remote.is_ipv4());
+            let own = own.find(|own| {
+                own.is_ipv4() == flow.remote.is_ipv4() && !shared.fallbacks.contains(*own)
+            });
             own.is_some_and(|own| {
                 let local = SocketAddr::new(shared.address_facing(own, &flow), flow.local.port());
                 endpoint.send_raw(&Flow { local, ..flow }, &bytes)

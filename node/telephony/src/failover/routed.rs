@@ -48,7 +48,10 @@ pub(crate) async fn maintain(shared: Arc<Shared>) {
     loop {
         let has_lease = shared.cluster.can_act();
         if !has_lease {
-            shared.host_routes.yield_superseded().await;
+            shared
+                .host_routes
+                .yield_superseded(&shared.routing.bgp_peers)
+                .await;
         }
         if renewed.elapsed() >= RENEWAL {
             renewed = Instant::now();

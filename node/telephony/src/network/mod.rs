@@ -3,5 +3,5 @@
 pub mod dual_stack;
 pub mod nat;
 mod reachability;
-mod selection;
+pub(crate) mod selection;
 pub mod transports;

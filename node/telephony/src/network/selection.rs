@@ -14,7 +14,7 @@ use strowger_sip::transport::Flow;
 use crate::Shared;
 
 /// The source address that the kernel picks for a peer. Sends nothing.
-pub(super) fn route_source(from: Option<IpAddr>, peer: IpAddr) -> io::Result<IpAddr> {
+pub(crate) fn route_source(from: Option<IpAddr>, peer: IpAddr) -> io::Result<IpAddr> {
     let any: IpAddr = match peer {
         IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
         IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
@@ -40,6 +40,19 @@ impl Shared {
         trunk: Option<&TenantKey<TrunkName>>,
     ) -> Option<IpAddr> {
         let peer = peer.to_canonical();
+        let anchor = self.fallback_anchor(anchor).unwrap_or(anchor);
+        let source = self.group_source(anchor, peer, trunk)?;
+        trunk
+            .and_then(|_| self.bind_fallback(source, peer))
+            .or(Some(source))
+    }
+
+    fn group_source(
+        &self,
+        anchor: IpAddr,
+        peer: IpAddr,
+        trunk: Option<&TenantKey<TrunkName>>,
+    ) -> Option<IpAddr> {
         let fallback = {
             let state = self.state.read();
             let fallback = state.local_address_for(anchor, peer);
@@ -74,6 +87,9 @@ impl Shared {
 
     /// The member of `anchor`'s group on the network of a flow, which may run through another node.
     pub fn address_facing(&self, anchor: IpAddr, flow: &Flow) -> IpAddr {
+        if self.fallback_anchor(flow.local.ip()).is_some() {
+            return flow.local.ip();
+        }
         let (state, peer) = (self.state.read(), flow.remote.ip().to_canonical());
         state
             .address_on_network(anchor, flow.local.ip(), peer)
@@ -99,6 +115,7 @@ impl Shared {
 
     /// The address that anchors calls to this one.
     pub fn primary_address(&self, address: IpAddr) -> IpAddr {
+        let address = self.fallback_anchor(address).unwrap_or(address);
         self.state.read().primary_address(address)
     }
 

@@ -6,6 +6,7 @@
 //!
 //! Invariant: the node takes over no address and changes nothing replicated, since the others may be alive.
 
+pub(crate) mod fallback;
 mod journal;
 pub(crate) mod log;
 

@@ -1,0 +1,79 @@
+//! Emergency calls from a building that has only its carrier circuit left.
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use super::traffic::{CALLER_HZ, PHONE_HZ, SBC, assert_hears};
+use super::{NORTH, SOUTH, TIMEOUT, TwoSites, carrier_address, office_address};
+use crate::apart::site::secret;
+use crate::phone::{Call, Phone};
+use crate::poll::eventually;
+
+const DESK: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 75, 1, 2));
+/// The north node's own address on the carrier network.
+const FALLBACK: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 76, 1, 1));
+
+/// Isolates the north, and asserts that an emergency call and its callback have two-way audio.
+pub fn call_emergency_service() {
+    let Some(sites) = TwoSites::start() else {
+        return;
+    };
+    sites.await_routes(NORTH);
+    let office = office_address(NORTH);
+    let desk = sites.on("desk", || {
+        Phone::new(DESK, "1002", &secret("1002"), PHONE_HZ)
+    });
+    let service = sites.on("sbc", || {
+        Phone::at((SBC, 5060).into(), "030555010", "", CALLER_HZ)
+    });
+    eventually(TIMEOUT, "the phone registers", || {
+        (desk.register(office, 600) == Some(200)).then_some(())
+    });
+
+    sites.network(&["north-uplink", "down"]);
+    sites.network(&["north-witness", "down"]);
+    sites.network(&["link", "down"]);
+    sites.network(&["await-release", &carrier_address(NORTH).ip().to_string()]);
+    eventually(TIMEOUT, "the north rejects ordinary calls", || {
+        let call = sites.on("desk", || desk.call(office, "777"));
+        (call.ended(TIMEOUT)?.status == Some(503)).then_some(())
+    });
+
+    let call = sites.on("desk", || desk.call(office, "112"));
+    let received = service.incoming(0, TIMEOUT).expect("the emergency call");
+    let invite = received.peer_message();
+    let contact = invite.header("Contact").expect("a Contact");
+    assert!(contact.contains(&FALLBACK.to_string()), "{contact}");
+    received.answer();
+    assert_audio_and_hang_up(&call, &received);
+
+    let before = desk.calls().len();
+    let callback = sites.on("sbc", || service.call((FALLBACK, 5060).into(), "1002"));
+    let ringing = desk.incoming(before, TIMEOUT).expect("the callback");
+    ringing.answer();
+    assert_audio_and_hang_up(&ringing, &callback);
+
+    // Still without quorum, but now the office router reports the successor too.
+    sites.network(&["north-uplink", "up"]);
+    sites.network(&["await-release", &office.ip().to_string()]);
+    sites.await_routes(SOUTH);
+
+    sites.network(&["north-witness", "up"]);
+    sites.network(&["link", "up"]);
+    sites.await_routes(NORTH);
+    eventually(TIMEOUT, "the emergency call has a CDR", || {
+        let cdrs = sites.api().cdrs()?;
+        cdrs.iter().any(|cdr| cdr["to"] == "112").then_some(())
+    });
+    eventually(TIMEOUT, "the fallback address is released", || {
+        (sites.cluster.said("fallback address released") == 1).then_some(())
+    });
+    assert!(sites.cluster.panics().is_empty());
+}
+
+#[track_caller]
+fn assert_audio_and_hang_up(desk: &Call, service: &Call) {
+    assert_hears(desk, CALLER_HZ);
+    assert_hears(service, PHONE_HZ);
+    service.hang_up();
+    assert!(desk.ended(TIMEOUT).is_some(), "the phone gets the BYE");
+}
