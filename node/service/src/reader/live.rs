@@ -1,6 +1,7 @@
 //! Incremental updates of the board, the agents and the live calls. Rows pass the same filters as in the full lists.
 
 use std::collections::BTreeSet;
+use std::pin::Pin;
 
 use axum::body::Bytes;
 use strowger_api as api;
@@ -21,7 +22,17 @@ type LiveAgents = LiveTable<TenantKey<AgentId>>;
 
 impl Reader {
     /// An [`api::LiveChanges`] as JSON.
-    pub async fn live_changes(&self, query: &LiveQuery) -> Result<Bytes, ApiError> {
+    ///
+    /// An unboxed future, and the serialisers of its rows, would be compiled in the less optimised HTTP crate.
+    #[inline(never)]
+    pub fn live_changes<'a>(
+        &'a self,
+        query: &'a LiveQuery,
+    ) -> Pin<Box<dyn Future<Output = Result<Bytes, ApiError>> + Send + 'a>> {
+        Box::pin(self.render_live_changes(query))
+    }
+
+    async fn render_live_changes(&self, query: &LiveQuery) -> Result<Bytes, ApiError> {
         let cache = &self.context.boards.live;
         let frame = cache.frame(&self.context).await;
         let (rights, since) = (
