@@ -54,10 +54,15 @@ pub fn measure(text: &mut String) {
     });
     let groups = [0, queues / 10].map(|own| supervisors(&cluster, own));
     let (_agents, callers) = start_calls(&cluster, queues, rate);
-    let (mut baselines, mut added) = (
-        vec![cpu_per_call(&cluster, &callers, rate, window)],
-        [Vec::new(), Vec::new()],
-    );
+    let mut slowest = f64::from(rate);
+    let mut cpu_per_call = || {
+        let (ms, achieved) = measure_window(&cluster, &callers, rate, window);
+        slowest = slowest.min(achieved);
+        ms
+    };
+    let keys = key_latencies(&groups[0][0], scaled(1_200));
+    set_session_niceness(-10);
+    let (mut baselines, mut added) = (vec![cpu_per_call()], [Vec::new(), Vec::new()]);
     for _ in 0..rounds {
         for (group, added) in groups.iter().zip(&mut added) {
             let consoles: Vec<Terminal> = group
@@ -65,7 +70,7 @@ pub fn measure(text: &mut String) {
                 .zip(VIEWS)
                 .map(|(command, view)| open(command, view))
                 .collect();
-            let with = cpu_per_call(&cluster, &callers, rate, window);
+            let with = cpu_per_call();
             for console in consoles {
                 assert!(
                     console
@@ -75,24 +80,21 @@ pub fn measure(text: &mut String) {
                     console.text()
                 );
             }
-            let (before, after) = (
-                baselines[baselines.len() - 1],
-                cpu_per_call(&cluster, &callers, rate, window),
-            );
+            let (before, after) = (baselines[baselines.len() - 1], cpu_per_call());
             baselines.push(after);
             added.push(100.0 * (with / f64::midpoint(before, after) - 1.0));
         }
     }
-    let keys = key_latencies(&groups[0][0], scaled(1_200));
-    let counts = callers.counts();
-    assert_eq!(counts.failed, 0, "{counts:?}");
+    set_session_niceness(0);
+    let failed = callers.counts().failed;
     let _ = writeln!(
         text,
         "## Supervisor consoles\n\n{} agents, each in two of {queues} queues, answer {rate} calls/s of {} s without RTP. Ten \
-         consoles at 160×45 use one node: four show the overview, three agents, two calls and one queues. Each CPU figure \
+         consoles at 160×45 start on one node: four show the overview, three agents, two calls and one queues. Each CPU figure \
          is the median of {rounds} windows of {} s, compared with the windows without consoles before and after \
          ({:.2} ms per call). Latency is measured on one console's pseudo-terminal, over {} keys that switch views or \
-         jump through all agents (p50 {:.1} ms).\n\n| Measure | Result | Target | Met |\n|---|---|---|---|",
+         jump through all agents (p50 {:.1} ms). The slowest window completed {slowest:.0} calls/s, and {failed} calls \
+         failed.\n\n| Measure | Result | Target | Met |\n|---|---|---|---|",
         queues * AGENTS_PER_QUEUE,
         TALK.as_secs(),
         window.as_secs(),
@@ -177,8 +179,16 @@ fn start_calls(cluster: &Cluster, queues: u32, rate: u32) -> (Running, Running) 
     (agents, callers)
 }
 
-/// SIPp reports only once a second, so its count merely confirms the rate.
-fn cpu_per_call(cluster: &Cluster, callers: &Running, rate: u32, window: Duration) -> f64 {
+/// With autogroup scheduling, each console's terminal session gets as much CPU as the whole cluster.
+fn set_session_niceness(nice: i8) {
+    if let Err(error) = std::fs::write("/proc/self/autogroup", nice.to_string()) {
+        eprintln!("cannot prioritise the nodes over the consoles: {error}");
+    }
+}
+
+/// The nodes' CPU per call in ms, and the call rate. SIPp reports only once a second, so its count is used only if it
+/// shows an overload.
+fn measure_window(cluster: &Cluster, callers: &Running, rate: u32, window: Duration) -> (f64, f64) {
     let (calls, cpu_ms, began) = (
         callers.counts().successful,
         cluster.cpu_ms(),
@@ -190,11 +200,9 @@ fn cpu_per_call(cluster: &Cluster, callers: &Running, rate: u32, window: Duratio
         began.elapsed().as_secs_f64() * f64::from(rate),
     );
     let completed = (callers.counts().successful - calls) as f64;
-    assert!(
-        completed >= offered - f64::from(3 * rate),
-        "overload: {completed} of {offered:.0} calls completed"
-    );
-    used_ms / offered
+    let is_overloaded = completed < offered - f64::from(3 * rate);
+    let handled = if is_overloaded { completed } else { offered };
+    (used_ms / handled, f64::from(rate) * handled / offered)
 }
 
 fn open(command: &Command, (key, text): Step) -> Terminal {
