@@ -3,7 +3,6 @@
 //! The leg keeps its id and counts as holding meanwhile, so stages, agents, recordings and statistics see only a hold.
 //! After the grace period it ends like the leg of a dead phone (see `stages::party_loss`).
 
-use crate::call::stage::Stage;
 use crate::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow, ObservedLegState};
 use crate::ids::{CallId, LegId};
 use crate::limits;
@@ -36,7 +35,7 @@ impl State {
             && mode == Some(FailoverMode::Reinvite)
             && is_phone
             && leg.is_established()
-            && !matches!(call.stage, Stage::Paging(_))
+            && call.stage.handler().redials_lost_legs()
             && call.legs.iter().any(is_other_party)
     }
 

@@ -35,6 +35,11 @@ pub(crate) trait StageHandler {
     /// The audio that a leg should hear.
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio;
 
+    /// Whether a phone that loses its dialog in a failover is redialled.
+    fn redials_lost_legs(&self) -> bool {
+        true
+    }
+
     /// True when another node can go on with the call if it can resume the caller's leg.
     fn survives_failover(&self, call: &CallRow) -> bool;
 

@@ -40,6 +40,10 @@ impl StageHandler for Paging {
         Audio::Mix(BTreeSet::from_iter(source))
     }
 
+    fn redials_lost_legs(&self) -> bool {
+        false
+    }
+
     fn survives_failover(&self, _call: &CallRow) -> bool {
         true
     }
