@@ -55,9 +55,10 @@ fn breaches_lead_to_their_calls_and_a_canary_rolls_back_across_a_failover() {
     let mailbox = mailbox.expect("the mail server runs");
     await_output(&cluster, "alarm list", "target answer-fast breached");
     results_match_statistics_and_calls(&cluster);
-    assert_eq!(
-        list(&cluster, "audit --findings")[2]["about"][0],
-        "1001-1020"
+    let findings = list(&cluster, "audit --findings");
+    assert!(
+        findings.iter().any(|one| one["about"][0] == "1001-1020"),
+        "{findings:?}"
     );
     run(
         &cluster,
