@@ -72,22 +72,35 @@ pub(super) fn watch_reinvite(shared: &Arc<Shared>, leg: LegId) {
         .with_entry(leg, |entry| entry.moved_at)
         .flatten();
     tokio::spawn(async move {
-        tokio::time::sleep(REINVITE_TIMEOUT).await;
         let pending = |entry: &mut LegEntry| {
             entry
                 .sip
                 .clone()
                 .filter(|_| moved_at.is_some() && entry.moved_at == moved_at)
         };
-        if shared
-            .legs
-            .with_entry(leg, pending)
-            .flatten()
-            .is_some_and(|sip| sip.is_reinvite_unanswered())
-        {
-            begin(&shared, leg, Loss::Unreachable);
+        loop {
+            tokio::time::sleep(REINVITE_TIMEOUT).await;
+            let sip = shared.legs.with_entry(leg, pending).flatten();
+            if !sip.is_some_and(|sip| sip.is_reinvite_unanswered()) {
+                break;
+            }
+            if is_call_unreachable(&shared, leg) != Some(true) {
+                begin(&shared, leg, Loss::Unreachable);
+                break;
+            }
         }
     });
+}
+
+/// True if no party responds. They may still be talking through a partitioned node, so their dialogs are kept.
+fn is_call_unreachable(shared: &Shared, leg: LegId) -> Option<bool> {
+    let call = shared.legs.call_of(leg)?;
+    let legs = shared.state.read().calls.get(&call)?.legs.clone();
+    let is_unreachable = legs.iter().filter(|row| row.is_live()).all(|row| {
+        let sip = shared.legs.sip_leg(row.id);
+        sip.is_some_and(|sip| sip.is_reinvite_unanswered())
+    });
+    Some(is_unreachable)
 }
 
 /// Gives up the dialog of a leg, and redials its phone. `None` if the leg is not eligible.
