@@ -116,6 +116,9 @@ pub fn site(plan: &Plan, version: u64, level: u32) -> Site {
     if level >= 3 && plan.seed % 4 == 3 {
         crate::networks::extend(&mut site, version);
     }
+    if level >= 3 && plan.zones {
+        crate::zones::extend(&mut site);
+    }
     // An agent ID and an extension that are removed and reused.
     if level >= 3 && version % 2 == 1 {
         let extension = Extension::from(TEMP_EXTENSION);

@@ -45,14 +45,8 @@ fn browser_call(owner: u8) -> Option<(Apart, Browser, Baresip)> {
         &cluster,
         &["token", "create", "--role", "agent", "--agent", "a1"],
     );
-    // DevTools needs 127.0.0.1, but the nodes' addresses must not become local.
-    for command in [
-        "link set lo up",
-        "address del 127.0.0.1/8 dev lo",
-        "address add 127.0.0.1/32 dev lo",
-    ] {
-        ip(command).expect("the test's own namespace");
-    }
+    // For DevTools.
+    ip("address add 127.0.0.1/32 dev lo").expect("the test's own namespace");
     let mut page = Browser::start(&chromium, (1024, 700));
     page.run_in_every_document(INSTRUMENTATION);
     page.open(&format!(

@@ -26,7 +26,9 @@ use tracing::debug;
 use super::super::Shared;
 use super::caller_probes::ProbeSchedule;
 use super::recovery::{self, Loss};
-use super::{LegEntry, LegTable, NodeLegs, ended, log_leg_error, probe_dialog, report_event, to_sip_flow};
+use super::{
+    LegEntry, LegTable, NodeLegs, ended, log_leg_error, probe_dialog, report_event, to_sip_flow,
+};
 use crate::audio::playback::leg_key;
 use crate::registrar::bindings;
 use crate::signalling::options;
@@ -89,7 +91,9 @@ pub async fn watch_relayed_legs(shared: Arc<Shared>) {
 /// Fails the offers that ring through a lost address. Their answer cannot arrive, and a timeout would count as missed.
 fn withdraw_offers(node: &NodeLegs, lost: &[IpAddr]) {
     let shared = &node.shared;
-    let rings = |entry: &LegEntry| !(entry.incoming || entry.answered || entry.ended) && entry.recovery.is_none();
+    let rings = |entry: &LegEntry| {
+        !(entry.incoming || entry.answered || entry.ended) && entry.recovery.is_none()
+    };
     for leg in shared.legs.by_way_of(lost, rings) {
         let is_offer = shared.legs.call_of(leg).is_some_and(|call| {
             let state = shared.state.read();
