@@ -46,9 +46,9 @@ pub(super) const CLUSTER: &[GlobalKey] = &[
     GlobalKey::enumeration(
         "takeover",
         "\"address\"",
-        "failover mode: `address` moves the service address to another node, `reinvite` redirects \
-         phones to another service address",
-        |site| &mut site.takeover,
+        "failover mode: `address` moves the service address within a subnet, `routed` moves it by BGP \
+         or an address hook, `reinvite` redirects phones to another service address",
+        |site| site,
     )
     .since(1),
     super::whole::ROUTED_NETWORKS,

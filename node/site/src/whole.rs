@@ -7,7 +7,7 @@ use strowger_core::site::{DigestAlgorithm, FailoverMode, Site};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{GlobalKey, one_of};
+use super::keys::{EnumField, GlobalKey, one_of};
 use super::read::{duplicate, invalid_value, parse_value, value_error};
 
 pub(super) const LISTENING: GlobalKey = GlobalKey::enumeration(
@@ -18,12 +18,52 @@ pub(super) const LISTENING: GlobalKey = GlobalKey::enumeration(
 )
 .since(1);
 
+const ROUTED: &str = "routed";
+
+/// The key `takeover`. `routed` is stored as address failover with every network routed.
+impl EnumField for Site {
+    fn all(&self) -> Vec<&'static str> {
+        vec![
+            FailoverMode::Address.as_str(),
+            ROUTED,
+            FailoverMode::Reinvite.as_str(),
+        ]
+    }
+
+    fn set(&mut self, word: &str) {
+        if word == ROUTED {
+            self.takeover = FailoverMode::Address;
+            self.routed_networks = vec![
+                ipnet::Ipv4Net::default().into(),
+                ipnet::Ipv6Net::default().into(),
+            ];
+        } else {
+            self.takeover.set(word);
+        }
+    }
+
+    fn get(&self) -> Option<&'static str> {
+        let routes_all = self
+            .routed_networks
+            .iter()
+            .any(|network| network.prefix_len() == 0);
+        Some(if routes_all {
+            ROUTED
+        } else {
+            self.takeover.as_str()
+        })
+    }
+}
+
 pub(super) const ROUTED_NETWORKS: GlobalKey = GlobalKey::texts(
     "routed_networks",
     "[\"198.51.100.0/24\"]",
-    "service addresses in these networks move by BGP or an address hook, so the nodes need no shared subnet",
+    "only the service addresses in these networks are routed; the others move within their subnet",
     |_, site, texts| {
-        site.routed_networks = texts.iter().map(|text| routed_network(text, site.takeover)).collect::<Result<_, _>>()?;
+        if !texts.is_empty() {
+            let networks = texts.iter().map(|text| routed_network(text, site.takeover));
+            site.routed_networks = networks.collect::<Result<_, _>>()?;
+        }
         Ok(())
     },
 )
@@ -39,7 +79,7 @@ fn routed_network(
             "`routed_networks` conflicts with takeover = \"reinvite\", where addresses do not move";
         return Err(value_error(
             what.to_owned(),
-            "set takeover = \"address\"",
+            "set takeover = \"routed\"",
             &text.place,
         ));
     }
@@ -144,4 +184,36 @@ pub(super) fn digest_algorithms(
         digest = Site::default().digest;
     }
     Ok(digest)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    #[test]
+    fn routed_takeover_routes_every_address_unless_networks_are_listed() {
+        for (keys, expected) in [
+            ("", [false; 3]),
+            ("takeover = 'routed'", [true; 3]),
+            ("takeover = 'routed'\nrouted_networks = []", [true; 3]),
+            (
+                "takeover = 'routed'\nrouted_networks = ['192.0.2.0/24']",
+                [true, false, false],
+            ),
+        ] {
+            let text = format!(
+                "[cluster]\nservice_addresses = ['192.0.2.1', '198.51.100.1', '2001:db8::1']\n{keys}\n\
+                 [tenant]\nname = 'demo'\ndomain = 'example.invalid'\n"
+            );
+            let site = crate::read("site.toml", &text, &BTreeMap::new())
+                .expect(keys)
+                .site;
+            let routed: Vec<bool> = site
+                .service_addresses
+                .iter()
+                .map(|address| site.is_routed(*address))
+                .collect();
+            assert_eq!(routed, expected, "{keys}");
+        }
+    }
 }

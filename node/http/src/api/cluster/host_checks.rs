@@ -62,7 +62,7 @@ pub(crate) async fn check_service_addresses(
                     ..Site::default()
                 };
                 if site.is_routed(*address) {
-                    fault.next += ", or take the address out of routed_networks";
+                    fault.next += ", or list only the other addresses in routed_networks";
                 } else if state
                     .service_address_error(*address, strowger_core::site::FailoverMode::Reinvite)
                     .is_none()
@@ -70,8 +70,7 @@ pub(crate) async fn check_service_addresses(
                     fault.next +=
                         ", or set takeover = \"reinvite\" there to use the nodes' own addresses";
                 } else if state.address_error_in(&all_routed, *address).is_none() {
-                    fault.next +=
-                        ", or add its network to routed_networks to move it by BGP or a hook";
+                    fault.next += ", or set takeover = \"routed\" or routed_networks to move it by BGP or a hook";
                 }
                 return Err(fault);
             }
