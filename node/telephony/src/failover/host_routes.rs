@@ -13,10 +13,11 @@ use rtnetlink::packet_route::AddressFamily;
 use rtnetlink::packet_route::route::{RouteAttribute, RouteMessage, RouteType};
 use rtnetlink::packet_route::rule::{RuleAction, RuleAttribute, RuleMessage};
 use strowger_platform::fault::code;
-use tokio::sync::{Mutex, OnceCell};
+use tokio::sync::Mutex;
 use tracing::{debug, warn};
 
 use super::interface::{AddAddressError, find, put, whole};
+use super::netlink::Netlink;
 
 /// The index of `lo` in every network namespace.
 const LOOPBACK: u32 = 1;
@@ -32,7 +33,7 @@ const TABLE_LEARNED: u32 = 7_400;
 /// The routed addresses that this process holds.
 #[derive(Default)]
 pub(crate) struct HostRoutes {
-    netlink: OnceCell<Handle>,
+    netlink: Netlink,
     /// Locked across kernel requests, so that a renewal cannot undo a removal.
     held: Mutex<BTreeMap<IpAddr, Held>>,
 }
@@ -53,7 +54,7 @@ pub(super) fn metric(serial: u32) -> u32 {
 impl HostRoutes {
     /// Makes an address local, without announcing it yet.
     pub async fn add(&self, address: IpAddr) -> Result<(), AddAddressError> {
-        let (netlink, mut held) = (self.netlink().await?, self.held.lock().await);
+        let (netlink, mut held) = (&self.netlink.handle()?, self.held.lock().await);
         put(netlink, address, LOOPBACK).await?;
         unblock_source(netlink, address).await;
         held.entry(address).or_default();
@@ -63,9 +64,11 @@ impl HostRoutes {
     /// Announces an added address. The next renewal retries a failure.
     pub async fn announce(&self, address: IpAddr, serial: u32) {
         let mut held = self.held.lock().await;
-        if let (Some(netlink), Some(entry)) = (self.netlink.get(), held.get_mut(&address)) {
+        if let Some(entry) = held.get_mut(&address) {
             entry.metric = Some(metric(serial).min(entry.metric.unwrap_or(u32::MAX)));
-            install(netlink, address, entry).await;
+            if let Ok(netlink) = &self.netlink.handle() {
+                install(netlink, address, entry).await;
+            }
         }
     }
 
@@ -75,10 +78,14 @@ impl HostRoutes {
 
     /// Renews the lifetimes. An expired or yielded address is restored only with a lease.
     pub async fn renew(&self, has_lease: bool) {
-        let Some(netlink) = self.netlink.get() else {
-            return;
-        };
         for (address, entry) in self.held.lock().await.iter_mut() {
+            let netlink = &match self.netlink.handle() {
+                Ok(handle) => handle,
+                Err(why) => {
+                    warn!(code = code::BIND, %address, %why, "cannot renew service address");
+                    continue;
+                }
+            };
             if has_lease || matches!(find(netlink, *address, LOOPBACK).await, Ok(Some(_))) {
                 install(netlink, *address, entry).await;
             }
@@ -87,9 +94,6 @@ impl HostRoutes {
 
     /// Stops using the addresses for which one of their own routers reports a newer holder.
     pub async fn yield_superseded(&self, bgp_peers: &[(IpNet, IpAddr)]) {
-        let Some(netlink) = self.netlink.get() else {
-            return;
-        };
         if self
             .held
             .lock()
@@ -99,6 +103,9 @@ impl HostRoutes {
         {
             return;
         }
+        let Ok(netlink) = &self.netlink.handle() else {
+            return;
+        };
         // Without the lock, for which a failover may be waiting.
         let routes = learned_routes(netlink).await;
         for (address, entry) in self.held.lock().await.iter_mut() {
@@ -118,7 +125,7 @@ impl HostRoutes {
     /// Removes the rule that a crashed process may have left while the address was still routed.
     pub async fn unblock(&self, address: IpAddr) {
         if address.is_ipv6()
-            && let Ok(netlink) = self.netlink().await
+            && let Ok(netlink) = &self.netlink.handle()
         {
             unblock_source(netlink, address).await;
         }
@@ -128,7 +135,7 @@ impl HostRoutes {
     pub async fn remove(&self, address: IpAddr) {
         let mut held = self.held.lock().await;
         held.remove(&address);
-        if let Ok(netlink) = self.netlink().await {
+        if let Ok(netlink) = &self.netlink.handle() {
             withdraw(netlink, address).await;
             unblock_source(netlink, address).await;
         }
@@ -138,16 +145,6 @@ impl HostRoutes {
         for address in self.addresses().await {
             self.remove(address).await;
         }
-    }
-
-    async fn netlink(&self) -> Result<&Handle, AddAddressError> {
-        let open = || async {
-            let (connection, handle, _) = rtnetlink::new_connection()?;
-            tokio::spawn(connection);
-            Ok::<_, std::io::Error>(handle)
-        };
-        let opened = self.netlink.get_or_try_init(open).await;
-        opened.map_err(|error| AddAddressError::of("netlink", &error))
     }
 }
 

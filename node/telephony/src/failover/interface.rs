@@ -44,6 +44,7 @@ use super::address_conflict::AddressConflicts;
 use super::arp_ndp::{
     ARP, AddressClaim, FRAME_MAX, IPV6, Mac, announcements, ndp_filter, parse_claim, probe_frame,
 };
+use super::netlink::Netlink;
 
 /// How long the kernel keeps an address that its holder does not renew, in seconds. It is
 /// renewed every [`RENEWAL`]; the difference is a reserve for a busy machine.
@@ -157,9 +158,24 @@ pub struct Interfaces {
 }
 
 struct Kernel {
-    handle: Handle,
+    netlink: Netlink,
     /// Takes whole frames.
     wire: Arc<Socket>,
+}
+
+impl Kernel {
+    async fn put(&self, address: IpAddr, index: u32) -> Result<(), AddAddressError> {
+        put(&self.netlink.handle()?, address, index).await
+    }
+
+    async fn find(
+        &self,
+        address: IpAddr,
+        index: u32,
+    ) -> Result<Option<AddressMessage>, AddAddressError> {
+        let found = find(&self.netlink.handle()?, address, index).await;
+        found.map_err(|error| AddAddressError::of_netlink("listing addresses", &error))
+    }
 }
 
 impl Default for Interfaces {
@@ -198,7 +214,7 @@ impl Interfaces {
     ) -> Result<(), AddAddressError> {
         let nic = nic_of(address)?;
         let kernel = self.kernel().await?;
-        put(&kernel.handle, address, nic.index).await?;
+        kernel.put(address, nic.index).await?;
         self.yielded.lock().remove(&address);
         if self.lifted.lock().insert(address, nic).is_none() {
             self.rivals.forget(address);
@@ -273,7 +289,7 @@ impl Interfaces {
         let Ok(kernel) = self.kernel().await else {
             return;
         };
-        if let Ok(Some(message)) = find(&kernel.handle, address, nic.index).await
+        if let Ok(Some(message)) = kernel.find(address, nic.index).await
             && has_lifetime(&message)
             && let Err(why) = self.add_address(address).await
         {
@@ -319,10 +335,10 @@ impl Interfaces {
             lifted.iter().map(|(at, nic)| (*at, *nic)).collect()
         };
         for (address, nic) in lifted {
-            if !sure && !matches!(find(&kernel.handle, address, nic.index).await, Ok(Some(_))) {
+            if !sure && !matches!(kernel.find(address, nic.index).await, Ok(Some(_))) {
                 continue;
             }
-            if let Err(why) = put(&kernel.handle, address, nic.index).await {
+            if let Err(why) = kernel.put(address, nic.index).await {
                 warn!(code = "SW0107", %address, %why, "cannot renew service address");
             }
         }
@@ -342,7 +358,7 @@ impl Interfaces {
             return;
         };
         for (address, nic) in stale {
-            if let Ok(Some(message)) = find(&kernel.handle, address, nic.index).await
+            if let Ok(Some(message)) = kernel.find(address, nic.index).await
                 && has_lifetime(&message)
             {
                 info!(%address, "removed a stale service address left by a previous process");
@@ -355,9 +371,13 @@ impl Interfaces {
         let Ok(kernel) = self.kernel().await else {
             return;
         };
-        let found = find(&kernel.handle, address, nic.index).await;
+        let Ok(handle) = kernel.netlink.handle() else {
+            // The address expires shortly.
+            return;
+        };
+        let found = find(&handle, address, nic.index).await;
         let removed = match found {
-            Ok(Some(message)) => kernel.handle.address().del(message).execute().await,
+            Ok(Some(message)) => handle.address().del(message).execute().await,
             Ok(None) => Ok(()),
             Err(error) => Err(error),
         };
@@ -400,9 +420,8 @@ impl Interfaces {
     async fn kernel(&self) -> Result<&Kernel, AddAddressError> {
         let open = async || {
             let refused = |what| move |error: io::Error| AddAddressError::of(what, &error);
-            let (connection, handle, _) =
-                rtnetlink::new_connection().map_err(refused("netlink"))?;
-            tokio::spawn(connection);
+            let netlink = Netlink::default();
+            netlink.handle()?;
             let socket = |kind: u16| {
                 let protocol = Protocol::from(i32::from(kind.to_be()));
                 let socket = Socket::new(Domain::PACKET, Type::RAW, Some(protocol));
@@ -422,7 +441,7 @@ impl Interfaces {
                     .spawn(move || listen_on(&ear, &heard, &asked))
                     .map_err(refused("starting the ARP/NDP thread"))?;
             }
-            Ok(Kernel { handle, wire })
+            Ok(Kernel { netlink, wire })
         };
         self.kernel.get_or_try_init(open).await
     }

@@ -11,6 +11,7 @@ pub(crate) mod host_routes;
 pub mod host_status;
 pub mod interface;
 pub mod membership;
+mod netlink;
 pub mod orphaned_legs;
 pub mod peer_relay;
 pub(crate) mod reset_filter;
