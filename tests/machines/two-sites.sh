@@ -12,6 +12,7 @@
 #   two-sites.sh NAME DIR await-route ROUTER ADDRESS N
 #   two-sites.sh NAME DIR north-uplink up|down    between the north's LAN and the router
 #   two-sites.sh NAME DIR north-witness up|down   the north's route to the witness
+#   two-sites.sh NAME DIR south-session enable|disable   the router's BGP session with the south
 #   two-sites.sh NAME DIR await-release ADDRESS   until the north no longer has it
 #
 #   phones 10.75.9.0/24 ── router ── 20 ms ── 3: witness 10.75.3.1
@@ -184,6 +185,7 @@ await-release)
 north-uplink)
     if [ "$4" = up ]; then ip_on switch link set router-lan1 master lan1; else ip_on switch link set router-lan1 nomaster; fi
     ;;
+south-session) birdc -s "$dir/bird-router.ctl" "$4" south >/dev/null ;;
 north-witness)
     if [ "$4" = up ]; then ip_on 1 route delete 10.75.3.1; else ip_on 1 route add blackhole 10.75.3.1; fi
     ;;

@@ -57,6 +57,22 @@ pub fn call_emergency_service() {
     sites.network(&["await-release", &office.ip().to_string()]);
     sites.await_routes(SOUTH);
 
+    // The office router loses the successor, so the north restores the address.
+    sites.network(&["south-session", "disable"]);
+    sites.network(&["await-route", "router", &office.ip().to_string(), "1"]);
+    let before = service.calls().len();
+    let call = sites.on("desk", || desk.call(office, "112"));
+    let received = service
+        .incoming(before, TIMEOUT)
+        .expect("the second emergency call");
+    received.answer();
+    assert_audio_and_hang_up(&call, &received);
+
+    // The successor wins again as soon as it is reachable.
+    sites.network(&["south-session", "enable"]);
+    sites.network(&["await-release", &office.ip().to_string()]);
+    sites.await_routes(SOUTH);
+
     sites.network(&["north-witness", "up"]);
     sites.network(&["link", "up"]);
     sites.await_routes(NORTH);

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::time::{Duration, Instant};
 
 use futures_util::TryStreamExt;
 use ipnet::IpNet;
@@ -29,6 +30,8 @@ const TABLE_IPV4: u32 = 254;
 const TABLE_IPV6: u32 = 7_401;
 /// Where the routing daemon puts the routes of other holders.
 const TABLE_LEARNED: u32 = 7_400;
+/// Outlasts a failover between two other nodes, and the initial update of a new BGP session.
+const RESTORE_AFTER: Duration = Duration::from_secs(3);
 
 /// The routed addresses that this process holds.
 #[derive(Default)]
@@ -44,6 +47,18 @@ struct Held {
     metric: Option<u32>,
     /// Removed from the kernel, because the routers prefer another holder.
     is_yielded: bool,
+    /// Since when the routers of a yielded address have had no route to a successor.
+    vacant_since: Option<Instant>,
+}
+
+impl Held {
+    /// True once a yielded address has been vacant for [`RESTORE_AFTER`] without interruption.
+    fn poll_restore(&mut self, is_vacant: bool, now: Instant) -> bool {
+        self.vacant_since =
+            (self.is_yielded && is_vacant).then_some(self.vacant_since.unwrap_or(now));
+        self.vacant_since
+            .is_some_and(|since| now >= since + RESTORE_AFTER)
+    }
 }
 
 /// The route metric and MED for an address's serial. Some routers read 0 and `u32::MAX` as a missing MED.
@@ -76,7 +91,7 @@ impl HostRoutes {
         self.held.lock().await.keys().copied().collect()
     }
 
-    /// Renews the lifetimes. An expired or yielded address is restored only with a lease.
+    /// Renews the lifetimes. With a lease, also restores expired and yielded addresses.
     pub async fn renew(&self, has_lease: bool) {
         for (address, entry) in self.held.lock().await.iter_mut() {
             let netlink = &match self.netlink.handle() {
@@ -92,28 +107,31 @@ impl HostRoutes {
         }
     }
 
-    /// Stops using the addresses for which one of their own routers reports a newer holder.
-    pub async fn yield_superseded(&self, bgp_peers: &[(IpNet, IpAddr)]) {
-        if self
-            .held
-            .lock()
-            .await
-            .values()
-            .all(|entry| entry.is_yielded)
-        {
-            return;
-        }
+    /// Yields the addresses for which one of their own routers reports a successor, and restores them for emergency
+    /// calls once that route is gone. They keep their old metric, so the successor wins wherever it is reachable.
+    pub async fn follow_routers(
+        &self,
+        bgp_peers: &[(IpNet, IpAddr)],
+        has_session: impl Fn(IpAddr) -> bool,
+    ) {
         let Ok(netlink) = &self.netlink.handle() else {
             return;
         };
         // Without the lock, for which a failover may be waiting.
-        let routes = learned_routes(netlink).await;
+        let Ok(routes) = learned_routes(netlink).await else {
+            return;
+        };
         for (address, entry) in self.held.lock().await.iter_mut() {
             let own = entry.metric.unwrap_or(0);
             let is_superseded = routes.iter().any(|route| {
                 supersedes(route, *address, own) && is_from_own_router(route, *address, bgp_peers)
             });
-            if !entry.is_yielded && is_superseded {
+            // Without a session, a missing route says nothing about the successor.
+            let is_vacant = !is_superseded && has_session(*address);
+            if entry.poll_restore(is_vacant, Instant::now()) {
+                warn!(%address, "the routers lost the newer holder of this service address; restoring it");
+                install(netlink, *address, entry).await;
+            } else if !entry.is_yielded && is_superseded {
                 warn!(%address, "the routers prefer a newer holder of this service address; releasing it");
                 entry.is_yielded = true;
                 block_source(netlink, *address).await;
@@ -206,13 +224,13 @@ fn host_route(address: IpAddr) -> RouteMessage {
     route
 }
 
-async fn learned_routes(netlink: &Handle) -> Vec<RouteMessage> {
+async fn learned_routes(netlink: &Handle) -> Result<Vec<RouteMessage>, rtnetlink::Error> {
     let mut learned = Vec::new();
     for family in [AddressFamily::Inet, AddressFamily::Inet6] {
         let mut query = RouteMessage::default();
         query.header.address_family = family;
         let mut routes = netlink.route().get(query).execute();
-        while let Ok(Some(route)) = routes.try_next().await {
+        while let Some(route) = routes.try_next().await? {
             if route
                 .attributes
                 .contains(&RouteAttribute::Table(TABLE_LEARNED))
@@ -221,7 +239,7 @@ async fn learned_routes(netlink: &Handle) -> Vec<RouteMessage> {
             }
         }
     }
-    learned
+    Ok(learned)
 }
 
 fn supersedes(route: &RouteMessage, address: IpAddr, own: u32) -> bool {
@@ -279,5 +297,23 @@ async fn unblock_source(netlink: &Handle, address: IpAddr) {
     if let Some(rule) = source_rule(address) {
         // Usually there is no such rule.
         let _ = netlink.rule().del(rule).execute().await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn route_flap_restarts_the_restore_delay() {
+        let mut entry = Held {
+            is_yielded: true,
+            ..Held::default()
+        };
+        let start = Instant::now();
+        assert!(!entry.poll_restore(true, start));
+        assert!(!entry.poll_restore(false, start + RESTORE_AFTER));
+        assert!(!entry.poll_restore(true, start + RESTORE_AFTER * 2));
+        assert!(entry.poll_restore(true, start + RESTORE_AFTER * 3));
     }
 }

@@ -42,25 +42,43 @@ impl HookOwner for Weak<Shared> {
     }
 }
 
-/// Renews the addresses, and yields them to a successor while there is no lease. Never waits for a commit.
+/// Renews the addresses, and follows the routers while there is no lease. Never waits for a commit.
 pub(crate) async fn maintain(shared: Arc<Shared>) {
     let mut renewed = Instant::now();
+    let mut sessions = None;
     loop {
         let has_lease = shared.cluster.can_act();
-        if !has_lease {
-            shared
-                .host_routes
-                .yield_superseded(&shared.routing.bgp_peers)
-                .await;
+        let is_idle = shared.host_routes.addresses().await.is_empty();
+        if has_lease || is_idle {
+            sessions = None;
+        } else {
+            follow_routers(
+                &shared,
+                sessions.get_or_insert_with(|| BgpSessions::new(BGP_PORT)),
+            )
+            .await;
         }
         if renewed.elapsed() >= RENEWAL {
             renewed = Instant::now();
             shared.host_routes.renew(has_lease).await;
         }
-        let is_idle = shared.host_routes.addresses().await.is_empty();
         tokio::time::sleep_until(beat::aligned_deadline(if is_idle { RENEWAL } else { POLL }))
             .await;
     }
+}
+
+async fn follow_routers(shared: &Shared, sessions: &mut BgpSessions) {
+    let (config, peers) = (&shared.routing, sessions.peers(Instant::now()).ok());
+    // Sessions that cannot be checked count as established, as in `check_sessions`.
+    let has_session = |address: IpAddr| {
+        peers
+            .as_ref()
+            .is_none_or(|peers| !lacks_session(config, address, peers))
+    };
+    shared
+        .host_routes
+        .follow_routers(&config.bgp_peers, has_session)
+        .await;
 }
 
 /// Raises the BGP alarms, and reports which addresses this node cannot attract.
