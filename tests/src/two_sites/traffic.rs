@@ -102,6 +102,7 @@ impl Traffic {
         assert_eq!(positions(sites), self.positions);
     }
 
+    /// The call rings until the next registration refresh, at most 27 s: baresip does not reconnect after a reset.
     pub(super) fn call_idle_phone(&mut self, sites: &TwoSites) {
         let call = dial(sites, &self.carrier, NORTH, &format!("5{IDLE_EXTENSION}"));
         assert!(call.answered(TIMEOUT), "{:?}", call.view());

@@ -5,7 +5,7 @@
 //! minutes later, and nobody can call it until then. So the next holder of the service address sends it an
 //! empty TCP segment from the address and port of the lost connection, with sequence numbers outside the window. The
 //! phone answers with the numbers that it expects (RFC 9293 §3.10.7.4). This machine has no such connection
-//! and resets it (§3.5.2), and the phone connects and registers anew at once.
+//! and resets it (§3.5.2), so the phone can re-register at once. Some, such as baresip, wait for their next refresh.
 //!
 //! The connections are known from the registrations. A segment for a connection that is gone at the phone
 //! as well does no harm. Some NATs drop segments outside the window: phones behind them notice later.
