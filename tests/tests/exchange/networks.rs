@@ -235,6 +235,53 @@ fn inferred_networks_survive_a_link_and_a_node_failure() {
 
 #[test]
 #[ignore = "make test-long PART=failover"]
+fn double_link_fault_ends_only_the_unacknowledged_call() {
+    let Some(cluster) = start() else { return };
+    let group = [at(PHONES, 21), at(CARRIER, 21)];
+    apply(
+        &cluster,
+        &Site::new(Takeover::Address, group).and(&trunk("10.1.1.100", "")),
+    );
+    let mut parties = Parties::new("10.1.1.100", at(PHONES, 21));
+    let unplugged = holder(&cluster, &group);
+
+    // A UAC stops acknowledging retransmissions 32 s after the first 200.
+    let gateway = Phone::new(at(CARRIER, 100).ip(), "5550002", "", 620);
+    let established = gateway.call(at(CARRIER, 21), "4001");
+    assert!(established.answered(SOON), "{:?}", established.view());
+    // The first 20 s after startup count as following an outage.
+    assert!(established.ended(Duration::from_secs(20)).is_none());
+    gateway.withhold_acks(true);
+    let callee = parties.phone.incoming(0, SOON).expect("it was answered");
+    parties.calls.push((established, callee));
+    parties.dial(at(CARRIER, 21), "4001");
+    let unacknowledged = gateway.call(at(CARRIER, 21), "4001");
+    assert!(unacknowledged.answered(SOON), "{:?}", unacknowledged.view());
+
+    for node in cluster.numbers() {
+        run_ip(&format!("link set net{CARRIER}n{node} nomaster"));
+    }
+    run_ip(&format!("link set net{PHONES}n{unplugged} down"));
+    eventually(SOON, "the group moves", || {
+        (holder(&cluster, &group) != unplugged).then_some(())
+    });
+    let ended = parties.calls[1].1.ended(Duration::from_secs(8));
+    assert!(ended.is_none(), "{ended:?}");
+    for node in cluster.numbers() {
+        run_ip(&format!("link set net{CARRIER}n{node} master net{CARRIER}"));
+    }
+    // The carrier missed the gratuitous ARP.
+    run_ip(&format!("neighbour flush dev net{CARRIER}"));
+    parties.assert_audio();
+
+    unacknowledged.ended(SOON).expect("its ACK times out");
+    parties.assert_audio();
+    assert_eq!(cluster.said("ACK timeout; ending the leg"), 1);
+    parties.hang_up();
+}
+
+#[test]
+#[ignore = "make test-long PART=failover"]
 fn one_carrier_address_serves_all_calls_through_regrouping() {
     let Some(mut cluster) = start() else { return };
     let dns = NameServer::start(SocketAddr::new(phones(), 53));

@@ -12,6 +12,7 @@ use strowger_actors::ports::{LegEvent, Legs};
 use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow, ObservedLegState};
 use strowger_core::ids::{LegId, NodeId};
+use strowger_core::limits::ACK_MS;
 use strowger_core::state::State;
 use strowger_media::MediaError;
 use strowger_sip::dialog::{Dialog, Role};
@@ -355,7 +356,7 @@ impl NodeLegs {
             if row.target.is_none() {
                 connected_party::set_conference_focus(shared, leg);
             }
-            self.stand_again(row, &sip, stored.moved);
+            self.stand_again(call, row, &sip, stored.moved);
         }
         Ok(())
     }
@@ -412,27 +413,43 @@ impl NodeLegs {
 
     /// Brings an established dialog back to its state: answered and acknowledged. If the leg has
     /// moved, the far end is told.
-    fn stand_again(&self, row: &LegRow, sip: &Leg, moved: Option<(String, String)>) {
+    fn stand_again(
+        &self,
+        call: &CallRow,
+        row: &LegRow,
+        sip: &Leg,
+        moved: Option<(String, String)>,
+    ) {
         let (shared, leg) = (&self.shared, row.id);
-        let recent = {
-            let now = shared.state.read().meta.now;
-            now.since(row.connected_at().unwrap_or_default()) < ANSWER_REPEATED_MS
-        };
+        let now = shared.state.read().meta.now;
+        let age_ms = now.since(row.connected_at().unwrap_or_default());
+        let recent = age_ms < ANSWER_REPEATED_MS;
+        let lacks_ack = call.leg_awaiting_ack() == Some(leg);
+        // ACKs are not committed, but the old owner would have ended the leg by now, given a quorum.
+        let was_acked =
+            age_ms >= ACK_MS && !lacks_ack && !shared.silent.is_after_outage(Instant::now());
         let prepared = shared.legs.with_entry(leg, |entry| {
             let kept = entry.kept.as_ref();
             let over_tcp = kept.is_some_and(|kept| kept.flow.protocol.is_reliable());
-            if !recent || (over_tcp && moved.is_none()) {
-                // No ACK is to be expected any more.
+            // A TCP connection was lost with its node, so a missing ACK proves nothing.
+            let skips_ack = moved.is_none() && (over_tcp || was_acked && entry.is_negotiated());
+            if !recent || skips_ack {
                 entry.update_routability(ReturnRoutability::Confirmed, &shared.engine);
             }
-            if entry.far.may_be_spoofed() {
-                sip.shorten_ack_timeout();
-            }
-            (entry.incoming, entry.answer.clone(), over_tcp)
+            (
+                entry.incoming,
+                entry.answer.clone(),
+                entry.far,
+                over_tcp,
+                skips_ack,
+            )
         });
-        let Some((incoming, answer, over_tcp)) = prepared else {
+        let Some((incoming, answer, far, over_tcp, skips_ack)) = prepared else {
             return;
         };
+        if far.may_be_spoofed() && (lacks_ack || moved.is_some()) {
+            sip.shorten_ack_timeout();
+        }
         // A caller who came from another call may have had no answer at all. This one is repeated
         // until the ACK, and the re-INVITE follows then.
         let is_first = incoming && row.epochs > 0 && recent && !over_tcp;
@@ -444,10 +461,8 @@ impl NodeLegs {
             (false, _, Some(_)) if recent => sip.ack(None),
             (false, _, _) => sip.restore_acknowledged(),
             (true, None, _) => Ok(()),
-            // The caller's connection was lost with its node, and we do not know where the caller
-            // listens. So a missing ACK proves nothing: answer once, and do not end the leg for
-            // want of it.
-            (true, Some(answer), None) if recent && over_tcp => sip.answer_once(answer),
+            (true, Some(answer), None) if recent && skips_ack => sip.answer_once(answer),
+            // The full 64 · T1 applies: the fault behind the failover may still cut the caller off.
             (true, Some(answer), None) if recent => sip.answer(answer),
             (true, Some(_), Some((again, _))) if is_first => sip.answer(again.clone()),
             // A caller who has received the first answer ignores this one. Either way there is a
@@ -456,6 +471,10 @@ impl NodeLegs {
             (true, Some(answer), _) => sip.restore_answered(answer),
         };
         log_leg_error(leg, stood);
+        if far.may_be_spoofed() {
+            // For later re-INVITEs; a running timer is unaffected.
+            sip.shorten_ack_timeout();
+        }
         if is_first
             || row.is_recovering() && recovery::begin(shared, leg, Loss::Unreachable).is_some()
         {
