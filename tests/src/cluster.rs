@@ -175,7 +175,24 @@ impl Cluster {
         )
     }
 
+    /// One node with the sample site, its history and simulated traffic.
+    pub fn sample_with_traffic() -> Self {
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        Self::launch(
+            Network::own(),
+            folder,
+            &[OsStr::new("--nodes=1")],
+            programs::strowgerd(),
+        )
+    }
+
     fn running(network: Network, folder: TempDir, flags: &[&OsStr], daemon: Command) -> Self {
+        let mut flags = flags.to_vec();
+        flags.push(OsStr::new("--no-traffic"));
+        Self::launch(network, folder, &flags, daemon)
+    }
+
+    fn launch(network: Network, folder: TempDir, flags: &[&OsStr], daemon: Command) -> Self {
         let dir = folder.path().join("demo");
         let (demo, ready) = spawn_demo(&dir, flags, daemon);
         let token = std::fs::read_to_string(dir.join("admin.token"))
@@ -566,7 +583,7 @@ pub fn node_number(id: &Value) -> Option<u64> {
 
 fn spawn_demo(dir: &Path, flags: &[&OsStr], mut command: Command) -> (Child, Ready) {
     command
-        .args(["demo", "--headless", "--no-traffic", "--dir"])
+        .args(["demo", "--headless", "--dir"])
         .arg(dir)
         .args(flags);
     let (mut child, lines) = spawn(command);

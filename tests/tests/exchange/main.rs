@@ -47,6 +47,7 @@ mod damage;
 mod databases;
 mod day_two;
 mod dead_phones;
+mod demo;
 mod desktop;
 mod dialer;
 mod disks;

@@ -1,4 +1,4 @@
-//! The simulated agents' side of web chat. They hand a chat to a real agent if one is signed in, and else answer it.
+//! The simulated agents' side of web chat and e-mail. They hand a conversation to a real agent if one is signed in, and else answer it.
 
 use std::time::Duration;
 
@@ -15,8 +15,9 @@ const GREETING: &str = "Hello! I am a simulated agent. To answer this chat yours
     `strowger user add me --agent a1`, open the link that it prints, and sign in.";
 const REPLY: &str =
     "I have your message. Try reloading this page or killing a node: the chat continues.";
+const EMAIL_REPLY: &str = "Thank you for your e-mail. This reply is from a simulated agent.";
 
-/// Works the chats of the `simulated` agents for ever.
+/// Works the conversations of the `simulated` agents for ever.
 pub(super) async fn run(clerk: DemoDesk, simulated: Vec<String>) {
     for round in (0..INBOX_ROUNDS).cycle() {
         for agent in simulated.iter().filter(|_| round == 0) {
@@ -26,7 +27,7 @@ pub(super) async fn run(clerk: DemoDesk, simulated: Vec<String>) {
         }
         tokio::time::sleep(INTERVAL).await;
         let chats: Vec<Conversation> = clerk
-            .get(ops::interaction_list().param("channel", "chat").target())
+            .get(ops::interaction_list::OPERATION.path)
             .await
             .unwrap_or_default();
         for chat in &chats {
@@ -51,12 +52,13 @@ async fn work(clerk: &DemoDesk, chat: &Conversation, simulated: &[String]) {
             && agent.inbox_connected == Some(true)
             && ["ready", "no_phone"].contains(&agent.state.as_str())
     });
+    let is_email = chat.channel == "email";
     let (path, body) = match (chat.state.as_str(), real) {
         ("offered", _) => (
             ops::interaction_command(&chat.id).to_string(),
             json!({"type": "accept"}),
         ),
-        ("active", _) if chat.customer_left => (
+        ("active", _) if chat.customer_left || (is_email && chat.unanswered_at.is_none()) => (
             ops::interaction_command(&chat.id).to_string(),
             json!({"type": "close", "outcome": "question"}),
         ),
@@ -65,7 +67,9 @@ async fn work(clerk: &DemoDesk, chat: &Conversation, simulated: &[String]) {
             json!({"type": "transfer", "agent": agent.id}),
         ),
         ("active", None) if chat.unanswered_at.is_some() => {
-            let text = if chat.first_response_ms.is_none() {
+            let text = if is_email {
+                EMAIL_REPLY
+            } else if chat.first_response_ms.is_none() {
                 GREETING
             } else {
                 REPLY

@@ -94,6 +94,19 @@ impl DemoClient {
         self.decode(&answer)
     }
 
+    /// POST of a file, decoded.
+    pub(super) async fn upload<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        file: &[u8],
+        patience: Duration,
+    ) -> Result<T, DemoClientError> {
+        let answer = self
+            .ask("POST", path, Some(file.to_vec()), patience)
+            .await?;
+        self.decode(&answer)
+    }
+
     async fn ask(
         &self,
         method: &str,

@@ -26,6 +26,8 @@ const SILENCE_MAX: Duration = Duration::from_secs(5);
 const RINGING_MAX: Duration = Duration::from_secs(20);
 /// Longest wait for the end of a call after we hung up.
 const GOODBYE: Duration = Duration::from_secs(2);
+/// Ends a hairpinned call whose BYE was lost.
+const HAIRPIN_MAX: Duration = Duration::from_secs(7_200);
 /// Lifetime of a registration in seconds.
 const EXPIRES_S: u32 = 120;
 /// The port of every phone. It is fixed, so that the contact stays the same after a restart.
@@ -323,6 +325,32 @@ fn is_over(event: &LegEvent) -> bool {
             | LegEvent::Timeout
             | LegEvent::Ended { .. }
     )
+}
+
+/// Connects an incoming call to `number` as a B2BUA. The SDP passes through, so RTP flows directly.
+pub(super) async fn hairpin(phone: &Phone, invite: IncomingInvite, number: &str) {
+    let (sender, mut events) = mpsc::unbounded_channel();
+    let offer = invite.sdp();
+    let Ok(inbound) = phone.accept(invite, channel_sink(sender.clone())) else {
+        return;
+    };
+    let _ = inbound.ring(180, None);
+    if let Ok(outbound) = phone.call(number, offer, channel_sink(sender)) {
+        let deadline = Instant::now() + HAIRPIN_MAX;
+        while let Ok(Some((_, event))) = timeout_at(deadline, events.recv()).await {
+            match event {
+                // If a leg is over, its next event says so.
+                LegEvent::Answered { sdp: Some(sdp), .. } => {
+                    let _ = outbound.ack(None);
+                    let _ = inbound.answer(sdp);
+                }
+                event if is_over(&event) => break,
+                _ => {}
+            }
+        }
+        let _ = outbound.bye(None);
+    }
+    let _ = inbound.bye(None);
 }
 
 /// Refuses a call as busy.

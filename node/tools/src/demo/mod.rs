@@ -16,8 +16,9 @@
 //! | `traffic`, `line`, `voice` | the phones of the demonstration |
 //! | `town` | customers who call and are called |
 //! | `clerk` | agents at their screens: outcomes and cases |
-//! | `chat` | the same agents in web chat |
-//! | `operations` | users, an outage, a callback and a failed job |
+//! | `chat` | the same agents in web chat and e-mail |
+//! | `operations` | users, an outage, a callback, a fax, an erasure and failed deliveries |
+//! | `servers` | mock IMAP, SMTP and CRM servers |
 //! | `screen` | what is printed, and the console |
 
 mod activity;
@@ -34,6 +35,7 @@ mod nodes;
 mod operations;
 mod reviews;
 mod screen;
+mod servers;
 mod site;
 mod town;
 mod traffic;
@@ -150,7 +152,10 @@ async fn play(
     let site = match own {
         Some(site) => site,
         None if resumed => DemoSite::load(&folder.site_file())?,
-        None => DemoSite::sample()?,
+        None if options.no_traffic => DemoSite::sample()?,
+        None => {
+            DemoSite::sample_with_integrations(strowger_fax::Program::current().probe().is_ok())?
+        }
     };
     let sip = service_addresses(&site);
     if options.fresh {
@@ -163,6 +168,7 @@ async fn play(
     if options.fresh {
         folder.clear()?;
     }
+    let _servers = servers::start(&site).await;
     let exchange = Exchange::bootstrap(folder, nodes).await?;
     let is_new = !(resumed && site.is_applied(folder));
     if is_new {

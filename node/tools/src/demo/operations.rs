@@ -1,17 +1,16 @@
-//! Fills the operational lists of the sample site: users, a token, a ban, a phone, an outage, a callback and a failed job.
+//! Fills the operational lists of the sample site through the API.
 
-use std::io;
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
-use strowger_api::{AbandonedCaller, User, ops};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
+use strowger_api::{AbandonedCaller, MessageProblem, User, ops};
+use tokio::net::TcpListener;
 use tokio::time::{sleep, timeout};
 
 use super::http::{DemoClient, DemoClientError};
+use super::servers::{MISSPELT_ADDRESS, respond_http};
 use super::{screen, town};
 use crate::limits::REQUEST_TIMEOUT;
 
@@ -19,6 +18,8 @@ use crate::limits::REQUEST_TIMEOUT;
 const WEBHOOK_PORT: u16 = 8099;
 const WEEK_S: u64 = 7 * 86_400;
 const POLL: Duration = Duration::from_secs(2);
+/// How long the rejected e-mail stays listed, with its alarm.
+const PROBLEM_LIFETIME: Duration = Duration::from_secs(900);
 /// Its presence shows that an earlier start has filled the lists.
 const SUPERVISOR: &str = "sabine";
 
@@ -38,7 +39,53 @@ pub(super) async fn run(api: DemoClient) {
             tracing::debug!(%error, "cannot fill the operational lists");
         }
     };
-    tokio::join!(receiving, seeding);
+    tokio::join!(receiving, seeding, dismiss_rejected_email(&api));
+}
+
+async fn dismiss_rejected_email(api: &DemoClient) {
+    // Repeats, because this node may be down.
+    loop {
+        sleep(PROBLEM_LIFETIME).await;
+        let problems: Vec<MessageProblem> = api
+            .get(ops::interaction_problems::OPERATION.path)
+            .await
+            .unwrap_or_default();
+        for problem in problems {
+            if problem.address == MISSPELT_ADDRESS {
+                let path = ops::interaction_command(&problem.interaction).to_string();
+                let command = json!({ "type": "dismiss", "seq": problem.seq });
+                let _ = api.post::<Value>(&path, &command, REQUEST_TIMEOUT).await;
+            }
+        }
+    }
+}
+
+/// Errors are only logged, since the site may lack the e-mail account or the fax line.
+async fn send_messages(api: &DemoClient) {
+    let email = json!({
+        "account": "email:service",
+        "to": MISSPELT_ADDRESS,
+        "subject": "Your order has shipped",
+        "text": "Your door seal will arrive within two working days.",
+    });
+    let fax = ops::fax_send()
+        .param("to", town::FAX_LOOPBACK)
+        .target()
+        .to_owned();
+    let pdf = include_bytes!("../../../demo/order.pdf");
+    for result in [
+        api.post::<Value>(
+            ops::interaction_send::OPERATION.path,
+            &email,
+            REQUEST_TIMEOUT,
+        )
+        .await,
+        api.upload::<Value>(&fax, pdf, REQUEST_TIMEOUT).await,
+    ] {
+        if let Err(error) = result {
+            tracing::debug!(%error, "cannot send a sample message");
+        }
+    }
 }
 
 async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
@@ -74,6 +121,7 @@ async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
         api.post::<Value>(operation.path, &body, REQUEST_TIMEOUT)
             .await?;
     }
+    send_messages(api).await;
     loop {
         sleep(POLL).await;
         let callers: Vec<AbandonedCaller> = api
@@ -83,8 +131,15 @@ async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
         if let Some(caller) = callers.iter().find(|one| one.from == town::BUSY_CALLER) {
             let command =
                 json!({ "id": "demo-callback", "type": "callback_take", "caller": caller.id });
+            api.post::<Value>(ops::command::OPERATION.path, &command, REQUEST_TIMEOUT)
+                .await?;
+            let erasure = json!({ "number": town::ERASED_CALLER, "sure": true });
             return api
-                .post::<Value>(ops::command::OPERATION.path, &command, REQUEST_TIMEOUT)
+                .post::<Value>(
+                    ops::customer_erase::OPERATION.path,
+                    &erasure,
+                    REQUEST_TIMEOUT,
+                )
                 .await
                 .map(drop);
         }
@@ -100,17 +155,8 @@ async fn receive_webhook(listener: TcpListener, mut rejects_next: bool) {
             "200 OK"
         };
         // The sender retries after a broken connection.
-        let _ = timeout(REQUEST_TIMEOUT, respond(stream, status)).await;
+        let _ = timeout(REQUEST_TIMEOUT, respond_http(stream, status, "")).await;
     }
-}
-
-async fn respond(mut stream: TcpStream, status: &str) -> io::Result<u64> {
-    stream.read_u8().await?;
-    let response = format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
-    stream.write_all(response.as_bytes()).await?;
-    stream.shutdown().await?;
-    // Closing with unread data would reset the connection.
-    tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
 }
 
 #[cfg(test)]

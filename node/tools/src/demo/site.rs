@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::net::SocketAddr;
 use std::path::{Component, Path, PathBuf};
 
 use base64::Engine;
@@ -29,6 +30,8 @@ const SAMPLE: &str = concat!(
     "\n",
     include_str!("../../../../docs/reports.toml")
 );
+const INTEGRATIONS: &str = include_str!("../../../demo/integrations.toml");
+const FAX: &str = include_str!("../../../demo/fax.toml");
 const SAMPLE_SOUNDS: [(&str, &[u8]); 11] = [
     ("hello.wav", include_bytes!("../../../demo/hello.wav")),
     ("hold.wav", include_bytes!("../../../demo/hold.wav")),
@@ -50,7 +53,7 @@ const SAMPLE_SOUNDS: [(&str, &[u8]); 11] = [
 ];
 
 const SAMPLE_FAQ: (&str, &[u8]) = ("faq.csv", include_bytes!("../../../demo/faq.csv"));
-/// Signs requests to the demo's own receiver, so it protects nothing.
+/// Used only with the demo's own servers, so it protects nothing.
 const SAMPLE_SECRET: (&str, &[u8]) = ("shop.secret", b"demo-webhook-secret-for-loopback-use-only");
 
 /// A site with the files it names, checked.
@@ -70,9 +73,21 @@ impl DemoSite {
     /// # Errors
     /// `SW02xx` if the built-in sample is wrong.
     pub(super) fn sample() -> Result<Self, OperatorError> {
+        Self::with_sample_files(SAMPLE.to_owned())
+    }
+
+    /// The sample with e-mail and an external CRM. Fax is optional, since a line without its packages raises an alarm.
+    ///
+    /// # Errors
+    /// `SW02xx` if the built-in sample is wrong.
+    pub(super) fn sample_with_integrations(has_fax: bool) -> Result<Self, OperatorError> {
+        Self::with_sample_files([SAMPLE, INTEGRATIONS, if has_fax { FAX } else { "" }].concat())
+    }
+
+    fn with_sample_files(text: String) -> Result<Self, OperatorError> {
         let files = SAMPLE_SOUNDS.iter().chain([&SAMPLE_FAQ, &SAMPLE_SECRET]);
         let attachments = files.map(|(name, bytes)| ((*name).to_owned(), bytes.to_vec()));
-        Self::of("site.toml", SAMPLE.to_owned(), attachments.collect())
+        Self::of("site.toml", text, attachments.collect())
     }
 
     /// A site file with the files it names, relative to it.
@@ -172,7 +187,15 @@ impl DemoSite {
 
     /// True for the unchanged sample.
     pub(super) fn is_sample(&self) -> bool {
-        self.text == SAMPLE
+        self.text
+            .trim_end_matches(FAX)
+            .trim_end_matches(INTEGRATIONS)
+            == SAMPLE
+    }
+
+    /// True if the site file mentions this address.
+    pub(super) fn refers_to(&self, address: SocketAddr) -> bool {
+        self.text.contains(&address.to_string())
     }
 
     /// The numbers that lead to a queue.
@@ -237,6 +260,15 @@ fn kept_as(folder: &DemoDir, name: &str) -> Option<PathBuf> {
 mod tests {
     use super::*;
     use strowger_media::Clip;
+
+    #[test]
+    fn the_sample_with_integrations_is_valid_with_and_without_fax() {
+        for has_fax in [false, true] {
+            let sample = DemoSite::sample_with_integrations(has_fax).expect("valid");
+            assert!(sample.is_sample());
+            assert_eq!(sample.read.site.faxes.len(), usize::from(has_fax));
+        }
+    }
 
     #[test]
     fn the_sample_is_a_valid_site_with_phones_to_spare() {

@@ -38,6 +38,12 @@ const PAUSE: Range<u64> = 10_000..50_000;
 const VOICEMAIL: &str = "4099";
 /// Abandons a call and is then always busy, so that a callback stays pending.
 pub(super) const BUSY_CALLER: &str = "+493023125252";
+/// Abandons a call before `BUSY_CALLER` does, and is then erased.
+pub(super) const ERASED_CALLER: &str = "+493023125253";
+/// The DID of the sample's fax line.
+const FAX_DID: &str = "+493023125009";
+/// Forwards to `FAX_DID`, which the line cannot dial directly.
+pub(super) const FAX_LOOPBACK: &str = "+493023125254";
 
 /// The people of a town.
 #[derive(Debug)]
@@ -123,6 +129,7 @@ impl SimulatedPstn {
         for (from, to, ms) in [
             ("+493023125250", VOICEMAIL, 20_000),
             ("+493023125251", queue, 500),
+            (ERASED_CALLER, queue, 500),
             (BUSY_CALLER, queue, 500),
         ] {
             if !to.is_empty()
@@ -138,6 +145,11 @@ impl SimulatedPstn {
         let number = invite.request().uri.user_text();
         if number.as_deref() == Some(BUSY_CALLER) {
             return reject_busy(invite);
+        }
+        if number.as_deref() == Some(FAX_LOOPBACK)
+            && let Some(server) = self.spec(String::new()).servers.pop()
+        {
+            return line::hairpin(&phone.for_user(FAX_LOOPBACK, server), invite, FAX_DID).await;
         }
         let number = number.filter(|number| self.numbers.contains(number));
         let Some(number) = number else {
