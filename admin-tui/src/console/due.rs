@@ -64,6 +64,8 @@ pub struct TopicSubscription {
 struct Book {
     /// The path requested last.
     path: String,
+    /// The path of the last response.
+    answered_path: String,
     asked: Option<Instant>,
     answered: Option<Instant>,
     /// How long the last answer took.
@@ -84,6 +86,7 @@ impl FetchScheduler {
         let book = self.0.entry(topic).or_default();
         book.under_way = false;
         book.answered = Some(now);
+        book.answered_path.clone_from(&book.path);
         let asked = book.asked;
         book.took = asked.map_or(Duration::ZERO, |at| now.saturating_duration_since(at));
     }
@@ -121,6 +124,12 @@ impl FetchScheduler {
     pub fn is_loaded(&self, topic: Topic) -> bool {
         let book = self.0.get(&topic);
         book.is_some_and(|book| book.answered.is_some())
+    }
+
+    /// True until the topic's latest query has its first response.
+    pub fn is_query_pending(&self, topic: Topic) -> bool {
+        let book = self.0.get(&topic);
+        book.is_some_and(|book| book.answered_path != book.path)
     }
 
     /// True while a request is not answered.

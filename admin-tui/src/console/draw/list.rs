@@ -156,9 +156,16 @@ fn empty(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid, top: u16) 
     let among = app
         .translations()
         .format("no match in the first {n} rows", &among);
+    let is_pending = |topic| app.model.books.is_query_pending(topic);
     let why = match (grid.total, app.view) {
         (0, View::Anyone) if app.filter().trim().is_empty() => {
             app.translations().translate("type a name or number")
+        }
+        (0, View::Anyone) if is_pending(Topic::Customers) || is_pending(Topic::History) => {
+            app.translations().translate("loading…")
+        }
+        (0, View::History) if is_pending(Topic::History) => {
+            app.translations().translate("loading…")
         }
         (0, View::Anyone) if !grid.has_more => app
             .translations()

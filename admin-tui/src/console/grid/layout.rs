@@ -3,11 +3,13 @@
 use std::collections::HashSet;
 
 use super::Grid;
+use crate::console::target::TargetKind;
 use crate::text;
 
 /// Headings of the columns whose values must stay distinguishable when truncated.
-const NAME_COLUMNS: [&str; 8] = [
-    "QUEUE", "AGENT", "TEAM", "CAMPAIGN", "TRUNK", "MAILBOX", "NAME", "ID",
+const NAME_COLUMNS: [&str; 11] = [
+    "QUEUE", "AGENT", "TEAM", "CAMPAIGN", "TRUNK", "MAILBOX", "NAME", "ID", "TARGET", "ENTITY",
+    "TO",
 ];
 
 /// With more names, trying every position of the ellipsis would delay the redraw.
@@ -61,6 +63,7 @@ impl Grid {
             needs.push(need);
             names.push(long);
         }
+        used -= self.reclaim_padding(&mut widths, &needs, space - used);
         for is_first in [true, false] {
             loop {
                 let before = used;
@@ -81,6 +84,30 @@ impl Grid {
             .map(|(names, width)| distinct_tail(names, *width).unwrap_or(width / 2))
             .collect();
         Layout { widths, tails }
+    }
+
+    /// Narrows the columns of a generic list to their content if `spare` cannot prevent truncation, and returns the
+    /// width gained. Other views keep their minimums, so that live values do not shift the columns.
+    fn reclaim_padding(&self, widths: &mut [usize], needs: &[usize], spare: usize) -> usize {
+        let is_generic = self
+            .rows
+            .first()
+            .is_some_and(|row| row.target.kind == TargetKind::Resource);
+        let lacking: usize = needs
+            .iter()
+            .zip(widths.iter())
+            .map(|(need, width)| need.saturating_sub(*width))
+            .sum();
+        if !is_generic || lacking <= spare {
+            return 0;
+        }
+        let mut gained = 0;
+        for ((width, need), head) in widths.iter_mut().zip(needs).zip(&self.heads) {
+            let padding = width.saturating_sub(text::width(head).max(*need));
+            *width -= padding;
+            gained += padding;
+        }
+        gained
     }
 }
 

@@ -1,4 +1,5 @@
-//! Labels of operations and fields. Translations have the keys `api TITLE`, `field LABEL` and `state NAME`.
+//! Labels of operations and fields. Translations have the keys `api TITLE`, `field LABEL`, `state NAME` and
+//! `value FIELD VALUE`.
 
 use super::catalogue::Entry;
 use super::schema::Property;
@@ -51,6 +52,13 @@ pub fn state(name: &str, words: &Translations) -> String {
         .to_owned()
 }
 
+/// The translation of a field's enumerated value; any other text is unchanged.
+pub fn value<'a>(field: &str, value: &'a str, words: &'a Translations) -> &'a str {
+    words
+        .find(&format!("value {field} {value}"))
+        .unwrap_or(value)
+}
+
 /// The label of a path's `{name}` or `{id}`, such as Campaign for `/v1/campaigns/{name}`.
 pub fn path_subject(entry: &Entry, input: &Property, words: &Translations) -> Option<String> {
     let (before, _) = entry
@@ -86,6 +94,7 @@ pub fn english(name: &str) -> String {
         "held" => "legal_hold",
         "kind" => "type",
         "most" => "maximum",
+        "next_at" => "next_attempt",
         "of" => "scope",
         "on" => "target",
         "q" => "search",

@@ -440,6 +440,12 @@ fn search_without_result_says_so() {
     desk.keys("/");
     assert!(desk.screen(SIZE).contains("type a name or number"));
     desk.keys("wei");
+    // The first responses are those to "w".
+    for _ in 0..2 {
+        assert!(desk.screen(SIZE).contains("loading…"));
+        desk.app.model.books.on_response(Topic::History, desk.now);
+        desk.answer(TopicResponse::Customers(Vec::new()));
+    }
     let screen = desk.screen(SIZE);
     assert!(screen.contains("no match for this name"), "{screen}");
 }

@@ -515,3 +515,18 @@ fn english_names_open_the_same_lists_in_chinese() {
     desk.serve(json!([{ "name": "autumn", "state": "paused" }]));
     desk.assert_text("已暂停");
 }
+
+#[test]
+fn enumerated_values_are_translated_but_names_are_not() {
+    let mut desk = Desk::with_list("users", json!([{ "name": "reader", "role": "reader" }]));
+    desk.keys("L");
+    desk.assert_text("只读");
+    desk.assert_text("reader");
+}
+
+#[test]
+fn empty_columns_yield_their_width_to_truncated_ones() {
+    let name = "wallboard-in-the-second-floor-lobby";
+    let rows = json!([{ "id": "tok_1", "name": name, "role": "reader" }]);
+    Desk::with_list("tokens", rows).assert_text(name);
+}

@@ -361,6 +361,10 @@ pub fn detail(look: &ViewContext<'_>, wanted: &str) -> Vec<Line> {
     }
     lines.push(heading(look.translate("Action")));
     lines.extend(wrapped(&next));
+    // A translation is per code, so it lacks the specifics.
+    if !next.ends_with(next_step(alarm)) {
+        lines.extend(wrapped(next_step(alarm)));
+    }
     lines.push(heading(look.translate("Affected")));
     for name in &alarm.about {
         let target = kind(&alarm.code).map(|kind| Target::new(kind, name));

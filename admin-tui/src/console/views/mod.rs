@@ -220,6 +220,19 @@ fn wrapped(long: &str) -> Vec<Line> {
     lines.iter().map(|line| plain(line)).collect()
 }
 
+/// A field whose value wraps at `width`.
+fn wrapped_field(name: &str, value: &Cell, width: usize) -> Vec<Line> {
+    let parts = text::wrap(&value.text, width).into_iter().enumerate();
+    parts
+        .map(|(index, part)| {
+            field(
+                if index == 0 { name } else { "" },
+                cell(&part).tone(value.tone),
+            )
+        })
+        .collect()
+}
+
 /// Width of a line of details; longer text continues on the next line.
 const LINE_WIDTH: usize = 56;
 
@@ -425,16 +438,17 @@ pub fn preview(
         view,
         View::Agents | View::Calls | View::Phones | View::Trunks | View::Unreached
     ) {
-        return known(&row.target, look);
+        let lines = known(&row.target, look).into_iter();
+        return lines
+            .flat_map(|line| match &line.shape {
+                LineStyle::Field(name, value) => wrapped_field(name, value, width),
+                LineStyle::Heading(_) | LineStyle::Text(_) => vec![line],
+            })
+            .collect();
     }
     let mut lines = Vec::new();
     for (head, value) in grid.heads.iter().zip(&row.cells) {
-        for (index, part) in text::wrap(&value.text, width).iter().enumerate() {
-            lines.push(field(
-                if index == 0 { head } else { "" },
-                cell(part).tone(value.tone),
-            ));
-        }
+        lines.extend(wrapped_field(head, value, width));
     }
     let mut all = look.model.board.queues.iter();
     if let Some(queue) = all.find(|queue| view == View::Queues && queue.name == row.target.id) {

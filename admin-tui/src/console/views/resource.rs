@@ -94,7 +94,10 @@ fn value_cell(look: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
     let shown = render::cell(name, value);
     match value {
         Value::String(time) if labels::is_time(name) => text_cell(&look.model.local_time(time)),
-        Value::String(_) if name == "state" => text_cell(&labels::state(&shown, look.words)),
+        Value::String(_) if matches!(name, "state" | "status") => {
+            text_cell(&labels::state(&shown, look.words))
+        }
+        Value::String(_) => text_cell(labels::value(name, &shown, look.words)),
         Value::Bool(_) => text_cell(look.translate(&shown)),
         Value::Number(number) => {
             // Maps floats to integers of the same order.
