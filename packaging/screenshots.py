@@ -7,11 +7,16 @@ Terminal screens run in tmux and are drawn cell by cell; web pages run in Chromi
 may be running.
 """
 
+import base64
+import io
 import json
+import socket
 import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pyte
@@ -22,6 +27,8 @@ API = "http://127.0.0.1:8080"
 FONT_SIZE, CELL_WIDTH, CELL_HEIGHT, MARGIN = 15, 9, 18, 12
 # Long enough for the demo's phones to fill the statistics.
 WARM_UP_S = 90
+# For a screen to load its data; shorter than a demo call.
+SETTLE_S = 2
 # File names, and the console key that opens each view.
 VIEWS = {"console": "", "console-nodes": "6"}
 BACKGROUND, FOREGROUND = "#1b1e24", "#d7dae0"
@@ -66,19 +73,61 @@ def render(capture: str, path: Path) -> None:
     image.quantize(64).save(path, optimize=True)
 
 
-def capture_page(url: str, scratch: Path, path: Path) -> None:
+class Page:
+    """A Chromium tab, driven over the DevTools pipe.
+
+    `--screenshot --virtual-time-budget` hangs on the agent desktop: virtual time stands still
+    while a request is pending, and the inbox always has a long poll open.
+    """
+
+    def __init__(self, pipe: socket.socket) -> None:
+        self.pipe, self.received = pipe, b""
+        self.session: dict[str, str] = {}
+        target = self.call("Target.createTarget", url="about:blank")
+        self.session = self.call("Target.attachToTarget", flatten=True, **target)
+        metrics = {"width": 1366, "height": 800, "deviceScaleFactor": 1, "mobile": False}
+        self.call("Emulation.setDeviceMetricsOverride", **metrics)
+
+    def call(self, method: str, **params: object) -> dict[str, str]:
+        request = {"id": 1, "method": method, "params": params, **self.session}
+        self.pipe.sendall(json.dumps(request).encode() + b"\0")
+        while True:
+            while b"\0" not in self.received:
+                self.received += self.pipe.recv(65536) or sys.exit("screenshots: Chromium exited")
+            text, self.received = self.received.split(b"\0", 1)
+            message = json.loads(text)
+            if "error" in message:
+                sys.exit(f"screenshots: {method} failed: {message['error']}")
+            if "id" in message:
+                return dict(message["result"])
+
+    def open(self, url: str) -> None:
+        self.call("Page.navigate", url=url)
+
+    def capture(self, path: Path) -> None:
+        time.sleep(SETTLE_S)
+        png = base64.b64decode(self.call("Page.captureScreenshot")["data"])
+        image = Image.open(io.BytesIO(png)).convert("RGB")
+        content = ImageOps.invert(image).getbbox()
+        if content:
+            image = image.crop((0, 0, image.width, min(content[3] + MARGIN, image.height)))
+        image.quantize(128).save(path, optimize=True)
+
+
+@contextmanager
+def browser(scratch: Path) -> Iterator[Page]:
     flags = ["--headless", "--no-sandbox", "--hide-scrollbars", "--lang=en"]
-    flags += ["--window-size=1366,800", "--virtual-time-budget=2000"]
-    flags += [f"--user-data-dir={scratch}/browser", f"--screenshot={path}"]
-    subprocess.run(["chromium", *flags, url], check=True, capture_output=True, timeout=60)
-    image = Image.open(path).convert("RGB")
-    content = ImageOps.invert(image).getbbox()
-    if content:
-        image = image.crop((0, 0, image.width, min(content[3] + MARGIN, image.height)))
-    image.quantize(128).save(path, optimize=True)
+    flags += ["--remote-debugging-pipe", f"--user-data-dir={scratch}/browser"]
+    ours, theirs = socket.socketpair()
+    ours.settimeout(60)
+    # Chromium uses descriptors 3 and 4, and exits when they are closed.
+    command = ["sh", "-c", 'exec chromium "$@" 3<&0 4>&0', "sh", *flags]
+    with subprocess.Popen(command, stdin=theirs.fileno(), stderr=subprocess.DEVNULL), ours:
+        theirs.close()
+        yield Page(ours)
 
 
-def capture_views(programs: Path, scratch: Path, out: Path) -> None:
+def capture_views(programs: Path, scratch: Path, page: Page, out: Path) -> None:
     def tmux(*arguments: str) -> str:
         command = ["tmux", "-u", "-f", "/dev/null", "-S", str(scratch / "tmux"), *arguments]
         return subprocess.check_output(command, encoding="utf-8")
@@ -95,16 +144,18 @@ def capture_views(programs: Path, scratch: Path, out: Path) -> None:
         time.sleep(WARM_UP_S)
         for name, key in VIEWS.items():
             tmux("send-keys", "-l", key)
-            time.sleep(2)
+            time.sleep(SETTLE_S)
             render(tmux("capture-pane", "-p", "-e", "-N"), out / f"{name}.png")
-        wall = f"{API}/wall#token={admin.read_text().strip()}"
-        capture_page(wall, scratch, out / "wallboard.png")
+        page.open(f"{API}/wall#token={admin.read_text().strip()}")
+        page.capture(out / "wallboard.png")
         query("report", "html", str(scratch / "report.html"))
-        capture_page((scratch / "report.html").as_uri(), scratch, out / "report.png")
+        page.open((scratch / "report.html").as_uri())
+        page.capture(out / "report.png")
         created = query("--json", "token", "create", "--role", "agent", "--agent", "d1")
         token = json.loads(created)["token"]
         (scratch / "agent.token").write_text(token)
         tmux("new-window", *cli, "--token-file", str(scratch / "agent.token"), "agent")
+        page.open(f"{API}/agent#token={token}")
         # Wait for the start of a call, so that both screens show the screen pop.
         for is_on_call in (False, True):
             while is_on_call != any(
@@ -112,7 +163,7 @@ def capture_views(programs: Path, scratch: Path, out: Path) -> None:
                 for call in json.loads(query("--json", "call", "list"))
             ):
                 time.sleep(0.5)
-        capture_page(f"{API}/agent#token={token}", scratch, out / "agent-desktop.png")
+        page.capture(out / "agent-desktop.png")
         render(tmux("capture-pane", "-p", "-e", "-N"), out / "agent-terminal.png")
     finally:
         tmux("kill-server")
@@ -129,7 +180,8 @@ def main() -> None:
             try:
                 if not any(line.startswith("ready ") for line in demo.stdout or []):
                     sys.exit("screenshots: the demo did not start")
-                capture_views(programs, Path(scratch), out)
+                with browser(Path(scratch)) as page:
+                    capture_views(programs, Path(scratch), page, out)
             finally:
                 demo.terminate()
 
