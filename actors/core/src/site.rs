@@ -336,6 +336,9 @@ pub struct QueueSpec {
     /// After-call work, ms, of agents who have no time of their own.
     #[default(10_000)]
     pub wrap_ms: u64,
+    /// How long a new caller waits for a routing application before agents are offered the call, ms.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub route_wait_ms: u64,
     /// Missed offers in a row before the agent is paused; 0 = never.
     #[default(3)]
     pub missed_max: u32,
@@ -718,6 +721,9 @@ pub struct Site {
     /// Hosts of web pages whose browsers may be phones, beside those of the exchange itself.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub origins: BTreeSet<String>,
+    /// The web origins that may embed the agent desktop, in lower case. A host may begin with `*.`.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub embed_origins: Vec<String>,
     /// Conference rooms by number.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub rooms: BTreeMap<String, RoomSpec>,

@@ -451,6 +451,16 @@ pub enum Action {
         /// Agent id.
         agent: String,
     },
+    /// Starts wrap-up, at once or after the current call. It lasts until another state is set, at most an hour.
+    AgentWrapUp {
+        /// Agent id.
+        agent: String,
+    },
+    /// Ends a queued call's `route_wait_s`, so that it is offered to agents.
+    CallDistribute {
+        /// Call id.
+        call: String,
+    },
     /// Extends an agent's wrap-up.
     AgentExtendWrapUp {
         /// Agent id.

@@ -247,6 +247,13 @@ pub(super) const QUEUE: &[QueueKey] = &[
          any agent is eligible",
         |queue| &mut queue.sticky_ms,
     ).since(1),
+    QueueKey::seconds(
+        "route_wait_s",
+        "0",
+        0..=30,
+        "how long a new caller waits for a [routing application](../integrators/csta-routing.md) before agents ring",
+        |queue| &mut queue.route_wait_ms,
+    ).since(3),
     recording::QUEUE,
     QueueKey::text(
         "survey",

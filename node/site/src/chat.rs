@@ -163,7 +163,7 @@ impl SiteReader<'_> {
 }
 
 /// Normalises an origin to the form that browsers send (RFC 6454 §6.2).
-fn origin(text: &Located<String>) -> Result<String, OperatorError> {
+pub(super) fn origin(text: &Located<String>) -> Result<String, OperatorError> {
     let invalid = || {
         let next = "use a scheme and host without a path, such as \"https://www.example.com\", and Punycode for non-ASCII names";
         invalid_value(text, "a web origin", next)

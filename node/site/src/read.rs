@@ -154,6 +154,7 @@ pub(super) const TENANT: &[GlobalKey] = &[
     mailbox::DAYS,
     mailbox::OPERATOR,
     secure::ORIGINS,
+    secure::EMBED_ORIGINS,
 ];
 
 pub(super) const EXTENSION: &[ExtensionKey] = &[

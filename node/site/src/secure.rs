@@ -82,6 +82,46 @@ pub(super) const ORIGINS: GlobalKey = GlobalKey::texts(
 .since(1)
 .display_with(|site| words::list(&site.origins));
 
+pub(super) const EMBED_ORIGINS: GlobalKey = GlobalKey::texts(
+    "embed_origins",
+    "[\"https://crm.example.com\"]",
+    "websites that may [embed the agent desktop](../integrators/embedded-desktop.md); `https://*.DOMAIN` allows subdomains",
+    |_, site, texts| {
+        if let Some(text) = texts.get(limits::ORIGINS_MAX) {
+            let next = format!("list at most {}", limits::ORIGINS_MAX);
+            let fault = OperatorError::new(code::SITE_VALUE, "too many web origins", next);
+            return Err(fault.at(text.place.clone()));
+        }
+        site.embed_origins = texts.iter().map(embed_origin).collect::<Result<_, _>>()?;
+        Ok(())
+    },
+)
+.since(3)
+.display_with(|site| words::list(&site.embed_origins));
+
+/// An origin that CSP's `frame-ancestors` can express, and whose frames may use the microphone.
+fn embed_origin(text: &Located<String>) -> Result<String, OperatorError> {
+    let origin = super::chat::origin(text)?;
+    let (scheme, authority) = origin.split_once("://").unwrap_or_default();
+    let host = authority.split(':').next().unwrap_or_default();
+    let is_loopback = host.rsplit('.').next() == Some("localhost")
+        || host
+            .parse::<std::net::Ipv4Addr>()
+            .is_ok_and(|address| address.is_loopback());
+    let domain = host
+        .strip_prefix("*.")
+        .filter(|domain| domain.contains('.'));
+    if (scheme == "https" || is_loopback) && is_host(domain.unwrap_or(host)) {
+        return Ok(origin);
+    }
+    let next = "use HTTPS and a DNS name, such as \"https://crm.example.com\" or \"https://*.example.com\"; HTTP works only on localhost";
+    Err(invalid_value(
+        text,
+        "an origin that may embed the desktop",
+        next,
+    ))
+}
+
 /// True for a host as browsers write it into an origin, without its port.
 fn is_host(text: &str) -> bool {
     let inner = text

@@ -30,6 +30,15 @@ pub enum AgentActivity {
     WrapUp(TimeMs),
 }
 
+/// Wrap-up that an agent has requested, instead of the queue's timed one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ManualWrapUp {
+    /// It starts after the current call.
+    Pending,
+    /// It has started.
+    Active,
+}
+
 /// An agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AgentRow {
@@ -100,6 +109,9 @@ pub struct AgentRow {
     /// The queues that the agent is lent to, and until when.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub loans: BTreeMap<QueueName, TimeMs>,
+    /// Requested wrap-up.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub manual_wrap_up: Option<ManualWrapUp>,
     /// The agent's conversations.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub inbox: Inbox,
@@ -198,6 +210,7 @@ impl AgentRow {
             unproductive_ms: 0,
             seated_by_other: false,
             answers_promptly: false,
+            manual_wrap_up: None,
             hot_desk: None,
             workplace: DesktopSession::default(),
             counted_pause: None,

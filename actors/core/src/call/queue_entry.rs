@@ -73,6 +73,9 @@ pub struct QueueEntry {
     /// The caller lost an agent in a failover. The queue's statistics do not count this entry.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_rescue: bool,
+    /// Until then no agent is offered the call, so that a routing application can select a destination.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub route_until: Option<TimeMs>,
 }
 
 impl QueueEntry {
@@ -96,6 +99,7 @@ impl QueueEntry {
             forwarded_by: Vec::new(),
             put_back: 0,
             is_rescue: false,
+            route_until: None,
         }
     }
 

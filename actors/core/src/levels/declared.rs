@@ -48,6 +48,10 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("LegRow.is_unsent", 3),
     ("LegRow.recovery_until", 3),
     ("Visit.is_rescue", 3),
+    ("Visit.route_until", 3),
+    ("QueueSpec.route_wait_ms", 3),
+    ("AgentRow.manual_wrap_up", 3),
+    ("Site.embed_origins", 3),
     ("CampaignSpec.weight", 3),
     ("RecordsSpec.attempts_per_week", 3),
     ("CallRow.auto_dial", 3),
@@ -207,6 +211,7 @@ macro_rules! variants {
 
 variants! {
     crate::acd::agent::AgentActivity as Activity { 1: Idle Offered Talking WrapUp; }
+    crate::acd::agent::ManualWrapUp as ManualWrapUp { 3: Pending Active; }
     crate::acd::agent::AgentState as AgentState {
         1: SignedOut Ready Offered Talking Held WrapUp Paused NoPhone;
     }
@@ -477,7 +482,7 @@ variants! {
            Listen Join Record Answer Decline Hold AskForSecret Leave Outcome Note Offer Guide
            EndWrapUp Help HelpSeen Message;
         2: SetData Leg Connect;
-        3: FollowMe;
+        3: StartWrapUp Distribute FollowMe;
     }
     crate::state::command::Command as Command {
         1: Tick NodeUp NodeDown SiteApply Register CallArrived CallObserved Act Crm Released Compare

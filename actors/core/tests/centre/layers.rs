@@ -128,6 +128,8 @@ const LAYERS: &[(&str, &[&str])] = &[
             "acd/rules/abandoned",
             "acd/rules/agents",
             "acd/rules/callback",
+            "acd/rules/manual_wrap_up",
+            "acd/rules/route_wait",
             "acd/rules/web_callback",
             "breaker/rules/admission",
             "breaker/rules/callbacks",

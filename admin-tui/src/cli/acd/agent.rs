@@ -49,6 +49,11 @@ pub enum AgentVerb {
         /// Agent ID or name
         id: String,
     },
+    /// Start Wrap-up, at once or after the agent's current call
+    WrapUp {
+        /// Agent ID or name
+        id: String,
+    },
     /// Extend an agent's current wrap-up time
     Extend {
         /// Agent ID or name
@@ -106,6 +111,7 @@ pub fn run(session: &Session, verb: AgentVerb) -> Result<Exit, Failure> {
             reason: reason.clone().unwrap_or_default(),
         }),
         AgentVerb::Ready { id } => act(id, &|agent| Action::AgentReady { agent }),
+        AgentVerb::WrapUp { id } => act(id, &|agent| Action::AgentWrapUp { agent }),
         AgentVerb::Extend { id, by_s } => {
             act(id, &|agent| Action::AgentExtendWrapUp { agent, by_s })
         }

@@ -116,11 +116,11 @@ fn done(id: String) -> Json<api::CommandOutcome> {
     })
 }
 
-/// True for a pause or sign-out that waits until the agent's call is over.
+/// True for a pause, wrap-up or sign-out that waits until the agent's call is over.
 fn begins_later(reader: &Reader, action: &api::Action) -> bool {
     let (name, is_pause) = match action {
         api::Action::AgentPause { agent, .. } => (agent, true),
-        api::Action::AgentSignOut { agent } => (agent, false),
+        api::Action::AgentSignOut { agent } | api::Action::AgentWrapUp { agent } => (agent, false),
         _ => return false,
     };
     reader
@@ -220,6 +220,12 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
                 "see /v1/openapi.json",
             ));
         }
+        api::Action::AgentWrapUp { agent } => Action::StartWrapUp {
+            agent: AgentId::from(agent),
+        },
+        api::Action::CallDistribute { call } => Action::Distribute {
+            call: parse_call_id(call)?,
+        },
         api::Action::AgentExtendWrapUp { agent, by_s } => Action::ExtendWrapUp {
             agent: AgentId::from(agent),
             by_ms: by_s.saturating_mul(1_000),

@@ -480,7 +480,9 @@ fn site_of<'s>(state: &'s State, tenant: &TenantId) -> &'s Site {
 fn seeks(call: &CallRow) -> bool {
     let visit = call.visit.as_ref();
     let is_heard = call.silent_guest_leg().is_none();
-    call.is_waiting() && is_heard && visit.is_some_and(|visit| visit.offers.is_empty())
+    call.is_waiting()
+        && is_heard
+        && visit.is_some_and(|visit| visit.offers.is_empty() && visit.route_until.is_none())
 }
 
 /// True when an agent may serve a caller at all: by skills, queues, teams and steps.

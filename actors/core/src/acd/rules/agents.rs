@@ -88,6 +88,7 @@ impl State {
         let was_hot_desk = agent.hot_desk.take().is_some();
         agent.extension = home.or_else(|| agent.extension.take().filter(|_| !was_hot_desk));
         agent.signed_in = false;
+        agent.manual_wrap_up = None;
         agent.paused = None;
         agent.missed = 0;
         agent.workplace.help = None;
@@ -259,7 +260,7 @@ impl State {
     }
 
     /// Refuses an action on a call that does not wait in a queue.
-    fn check_waits(&self, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
+    pub(crate) fn check_waits(&self, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
         let row = self.calls.get(&call).filter(|row| row.tenant == *tenant);
         let row = row.ok_or_else(|| Rejection::NotFound(call.to_string()))?;
         if row.visit.is_none() || !row.is_waiting() {
@@ -293,6 +294,7 @@ impl State {
         }
         agent.inbox.mark_present();
         agent.paused = None;
+        agent.manual_wrap_up = None;
         agent.unreachable_until = None;
         agent.missed = 0;
         if matches!(agent.activity, AgentActivity::WrapUp(_)) {

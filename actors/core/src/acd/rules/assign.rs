@@ -58,6 +58,7 @@ impl State {
         // Agents first: an agent who has left work frees the callers kept for this agent for
         // others.
         for key in self.agents.take_pending() {
+            self.advance_manual_wrap_up(&key);
             self.place_agent(&key);
             self.batch.noted.insert(key);
         }
@@ -171,6 +172,7 @@ impl State {
     ) -> Option<RoutingRequest> {
         let visit = row.visit.as_ref()?;
         let seeks = row.is_waiting()
+            && visit.route_until.is_none()
             && !row.awaits_screen_pop()
             && row.silent_guest_leg().is_none()
             && visit.offers.is_empty()

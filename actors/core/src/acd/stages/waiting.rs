@@ -71,6 +71,7 @@ impl StageHandler for Waiting {
         state.offers_due(call);
         if let Some(visit) = state.queue_entry_mut(call) {
             visit.meant_until = visit.meant_until.filter(|until| *until > now);
+            visit.route_until.take_if(|until| *until <= now);
             for passed in &mut visit.passed_over {
                 passed.until = passed.until.filter(|until| *until > now);
             }

@@ -80,6 +80,11 @@ impl State {
                 None => format!("nobody can pass on a party of {id} now"),
             })
         })?;
+        if asks == TransferMode::Here && self.has_level(3) && self.is_blind_only(id, leg, &to) {
+            return Err(Rejection::Conflict(format!(
+                "{to} is a queue, IVR, mailbox, room or parking slot, and cannot be consulted: use a blind transfer"
+            )));
+        }
         self.handle_refer(id, (leg, 0), to.clone(), asks);
         let last = self.calls.get(&id).and_then(|call| call.transfers.last());
         match last.map(|last| last.progress) {
@@ -304,6 +309,8 @@ impl State {
             Action::Prioritize { call, weight } => self.prioritize(tenant, call, weight),
             Action::Prefer { call, agent } => self.set_preferred_agent(tenant, call, agent),
             Action::SetData { call, data } => self.set_call_data(tenant, call, data),
+            Action::StartWrapUp { agent } => self.request_wrap_up(&(tenant.clone(), agent)),
+            Action::Distribute { call } => self.end_route_wait(tenant, call),
             Action::ExtendWrapUp { agent, by_ms } => {
                 self.extend_wrap_up(&(tenant.clone(), agent), by_ms)
             }

@@ -838,6 +838,7 @@ impl State {
             .or_default()
             .insert(order, id);
         if !entry.is_rescue {
+            self.start_route_wait(id, &key);
             self.count_queue(&key.0, &key.1, Fact::Entered);
             self.attach_fact(id, Some(&key.1), None, Fact::Entered);
             self.batch.contacts.push(QueueContact {

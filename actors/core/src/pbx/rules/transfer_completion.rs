@@ -163,6 +163,28 @@ impl State {
         refused.map_or(Ok(()), |(_, cause)| Err(cause))
     }
 
+    /// True if `to`, dialled by the party at `leg`, would take over the held party at once instead of ringing.
+    pub(crate) fn is_blind_only(&self, id: CallId, leg: LegId, to: &str) -> bool {
+        let destination = self.calls.get(&id).and_then(|call| {
+            let (site, by) = (
+                self.site(&call.tenant)?,
+                self.party_at(call, call.leg(leg)?),
+            );
+            let dialled = named_queue(site, to)
+                .unwrap_or_else(|| route(site, |hours| self.is_open(&call.tenant, hours), &by, to));
+            Some(self.or_direct_voicemail(site, &by, to, dialled))
+        });
+        matches!(
+            destination,
+            Some(
+                Destination::Queue { .. }
+                    | Destination::Script(_)
+                    | Destination::Parking(_)
+                    | Destination::Room(_)
+            )
+        )
+    }
+
     /// The party that talks with the far end of `leg` waits from now on for the phones of a third.
     pub(crate) fn begin_transfer_ringing(&mut self, id: CallId, leg: LegId) {
         let now = self.meta.now;

@@ -92,6 +92,16 @@ pub enum Action {
         /// The variables.
         data: Variables,
     },
+    /// Starts manual wrap-up, at once or after the agent's call.
+    StartWrapUp {
+        /// The agent.
+        agent: AgentId,
+    },
+    /// Ends a queued call's wait for a routing application.
+    Distribute {
+        /// The call.
+        call: CallId,
+    },
     /// Lengthens the wrap-up an agent is in.
     ExtendWrapUp {
         /// The agent.

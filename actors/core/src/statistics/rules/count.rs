@@ -347,6 +347,12 @@ impl State {
         }
         let whole = match shown {
             AgentState::Offered => Some(Fact::Rang(ms)),
+            // Manual wrap-up between calls is not handle time.
+            AgentState::WrapUp
+                if queue.is_none() && agent.workplace.last.is_none() && self.has_level(3) =>
+            {
+                None
+            }
             // Only campaign calls have wrap-up without a queue.
             AgentState::WrapUp if queue.is_none() && self.has_level(2) => {
                 Some(Fact::OutboundWrapped(ms))

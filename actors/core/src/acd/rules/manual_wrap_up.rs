@@ -1,0 +1,67 @@
+//! Manual wrap-up (after-call work). It lasts until the agent selects another state, or for `WRAP_MAX_MS`.
+
+use crate::acd::agent::{AgentActivity, AgentState, ManualWrapUp};
+use crate::ids::AgentId;
+use crate::limits;
+use crate::state::command::Rejection;
+use crate::state::{Deadline, State, TenantKey};
+
+impl State {
+    /// Requests wrap-up, which replaces Not ready.
+    pub(crate) fn request_wrap_up(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
+        self.check_signed_in(key)?;
+        if let Some(agent) = self.agents.get_mut(key) {
+            agent.paused = None;
+            agent.manual_wrap_up = Some(ManualWrapUp::Pending);
+        }
+        Ok(())
+    }
+
+    /// Starts or ends the manual wrap-up of an agent whose row has changed. It runs before calls are assigned.
+    pub(crate) fn advance_manual_wrap_up(&mut self, key: &TenantKey<AgentId>) {
+        let Some(agent) = self
+            .agents
+            .get(key)
+            .filter(|agent| agent.manual_wrap_up.is_some())
+        else {
+            return;
+        };
+        let is_pending = agent.manual_wrap_up == Some(ManualWrapUp::Pending);
+        let state = agent.voice_state(self.stored_phone_state(agent));
+        if agent.paused.is_some() && !agent.awaits_outcome() {
+            // It cannot fail: the agent exists, and owes no outcome.
+            let _ = self.end_wrap_up(key);
+        } else if is_pending && agent.signed_in {
+            if !matches!(
+                state,
+                AgentState::Offered | AgentState::Talking | AgentState::Held
+            ) {
+                self.start_manual_wrap_up(key);
+            }
+            return;
+        } else if state == AgentState::WrapUp {
+            return;
+        }
+        if let Some(agent) = self.agents.get_mut(key) {
+            agent.manual_wrap_up = None;
+        }
+    }
+
+    fn start_manual_wrap_up(&mut self, key: &TenantKey<AgentId>) {
+        let until = self.meta.now.plus(limits::WRAP_MAX_MS);
+        self.count_agent_time(key);
+        let Some(agent) = self.agents.get_mut(key) else {
+            return;
+        };
+        if agent.activity == AgentActivity::Idle {
+            // Reopening a finished call would show its customer again, and repeat its CRM write-back.
+            (agent.workplace.last, agent.serving) = (None, None);
+        }
+        if let Some(last) = &mut agent.workplace.last {
+            last.wraps_until = until;
+        }
+        agent.activity = AgentActivity::WrapUp(until);
+        agent.manual_wrap_up = Some(ManualWrapUp::Active);
+        self.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+    }
+}
