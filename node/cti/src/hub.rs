@@ -71,11 +71,7 @@ impl Hub {
                     self.feed.stop();
                     *inner = Inner::default();
                 }
-                inner
-                    .audiences
-                    .values()
-                    .map(|audience| audience.batches.receiver_count())
-                    .sum()
+                inner.sessions()
             };
             let pause = limits::PAUSE_PER_SESSION * u32::try_from(sessions).unwrap_or(u32::MAX);
             tokio::time::sleep(pause.min(limits::PAUSE_MAX)).await;
@@ -140,6 +136,7 @@ impl Hub {
             .into_iter()
             .map(|entry| inner.merge(entry))
             .collect();
+        let sessions = inner.sessions();
         for audience in inner.audiences.values_mut() {
             let updates: Vec<Update> = {
                 let state = self.state.read();
@@ -151,13 +148,24 @@ impl Hub {
             };
             if has_tokens || !updates.is_empty() {
                 // It fails only if the last session has gone.
-                let _ = audience.batches.send(Arc::new(Batch { updates }));
+                let _ = audience.batches.send(Arc::new(Batch {
+                    updates,
+                    sessions,
+                    ..Batch::default()
+                }));
             }
         }
     }
 }
 
 impl Inner {
+    fn sessions(&self) -> usize {
+        self.audiences
+            .values()
+            .map(|audience| audience.batches.receiver_count())
+            .sum()
+    }
+
     fn merge(&mut self, mut entry: Entry) -> Update {
         let mut update = Update {
             at: entry.at,

@@ -18,6 +18,15 @@ pub const ENTRIES: usize = 8_192;
 pub const PAUSE_PER_SESSION: Duration = Duration::from_millis(6);
 /// The longest pause, and so the longest delay of an event.
 pub const PAUSE_MAX: Duration = Duration::from_millis(100);
+/// The time between a call's first Newchannel and its DialBegin or Hangup. Asterisk runs its dialplan there, and AMI
+/// clients that register a call asynchronously rely on that.
+pub const SETUP_GAP: Duration = Duration::from_millis(20);
+/// Gaps per second, shared by the sessions, since each costs a write. Further calls have none.
+pub const SETUP_GAPS_PER_NODE: usize = 40;
+/// Gaps per second for one session, which does nothing else during a gap.
+pub const SETUP_GAPS_PER_SESSION: usize = 10;
+/// Filtered copies that a batch caches. Sessions with further selections filter it themselves.
+pub const SHARED_SELECTIONS: usize = 16;
 
 /// The duration of a CSTA application session that requests none.
 pub const CSTA_SESSION_DEFAULT_S: u64 = 180;

@@ -1,7 +1,7 @@
 //! Calls, agents and extensions as CTI clients see them. Everything follows from replicated rows, so all nodes show
 //! the same ids.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use strowger_core::acd::agent::{AgentRow, AgentState};
 use strowger_core::call::data::Variables;
@@ -15,9 +15,13 @@ use strowger_service::security::access_scope::{ANONYMOUS, AccessScope};
 use strowger_service::view::acd::agent_name;
 
 /// The updates since the last batch. It is empty if only tokens changed.
+#[derive(Default)]
 pub struct Batch {
     /// In log order.
     pub updates: Vec<Update>,
+    /// The number of sessions on this node.
+    pub(crate) sessions: usize,
+    pub(crate) ami: crate::ami::Rendered,
 }
 
 /// What one log entry changed for an audience.
@@ -33,8 +37,6 @@ pub struct Update {
     pub extensions: Vec<(Extension, Presence)>,
     /// Click-to-dial calls whose extension has stopped ringing. Not scoped or masked: only for the session that dialled.
     pub(crate) originated: Vec<Arc<Call>>,
-    /// Serialised by the first AMI session that needs it.
-    pub(crate) ami: OnceLock<crate::ami::Events>,
 }
 
 /// A call or agent before and after an entry.

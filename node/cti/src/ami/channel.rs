@@ -14,6 +14,13 @@ const EXTERNAL: &str = "from-trunk";
 
 /// The variable that holds the id of the recording.
 pub(super) const RECORDING: &str = "MIXMONITOR_FILENAME";
+/// The call data that holds an Originate's `Account`, `ChannelId` and `OtherChannelId`.
+pub(super) const ACCOUNT_CODE: &str = "CDR(accountcode)";
+pub(crate) const CHANNEL_ID: &str = "CHANNEL(uniqueid)";
+pub(crate) const OTHER_CHANNEL_ID: &str = "CHANNEL(otheruniqueid)";
+
+/// Asterisk's default. Here a language belongs to a queue or IVR, not to a channel.
+pub(super) const LANGUAGE: &str = "en";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ChannelState {
@@ -30,6 +37,8 @@ pub(super) struct Channel<'c> {
     pub(super) row: &'c LegRow,
     pub(super) state: ChannelState,
     pub(super) exten: &'c str,
+    /// Replaces the endpoint's context.
+    pub(super) dial_context: Option<&'static str>,
 }
 
 /// All channels of a call, including ended ones.
@@ -58,6 +67,7 @@ pub(super) fn channels(call: &Call) -> impl Iterator<Item = Channel<'_>> {
             row,
             state,
             exten,
+            dial_context: None,
         }
     })
 }
@@ -170,11 +180,16 @@ impl<'c> Channel<'c> {
     }
 
     pub(super) fn context(self) -> &'static str {
-        if self.leg.extension.is_some() || self.leg.agent.is_some() {
+        let own = if self.is_internal() {
             INTERNAL
         } else {
             EXTERNAL
-        }
+        };
+        self.dial_context.unwrap_or(own)
+    }
+
+    pub(super) fn is_internal(self) -> bool {
+        self.leg.extension.is_some() || self.leg.agent.is_some()
     }
 
     /// True for a phone that click-to-dial rings first.
@@ -240,6 +255,21 @@ impl<'c> Channel<'c> {
         bridged.or_else(|| answered.last())
     }
 
+    /// The number and name of the peer.
+    pub(super) fn connected_line(self) -> (&'c str, &'c str) {
+        self.peer().map_or(("", ""), |peer| {
+            (peer.leg.number.as_str(), peer.leg.name.as_str())
+        })
+    }
+
+    pub(super) fn account_code(self) -> &'c str {
+        match (self.call.variables.get(ACCOUNT_CODE), &self.call.row.client) {
+            (Some(code), _) => code.as_str(),
+            (None, Some(client)) => client.as_str(),
+            (None, None) => "",
+        }
+    }
+
     pub(super) fn dial_string(self) -> String {
         match &self.leg.trunk {
             Some(trunk) => format!("{}@{trunk}", self.leg.number),
@@ -262,26 +292,20 @@ impl Message<'_> {
         let Some(channel) = channel.into() else {
             return self;
         };
-        let (number, name) = channel.peer().map_or(("", ""), |peer| {
-            (peer.leg.number.as_str(), peer.leg.name.as_str())
-        });
+        let (number, name) = channel.connected_line();
         self.put_as(prefix, "Channel", channel.name())
             .put_as(prefix, "ChannelState", channel.state as u8)
-            .put_as(prefix, "ChannelStateDesc", format!("{:?}", channel.state))
+            .put_as(
+                prefix,
+                "ChannelStateDesc",
+                format_args!("{:?}", channel.state),
+            )
             .put_as(prefix, "CallerIDNum", or_unknown(&channel.leg.number))
             .put_as(prefix, "CallerIDName", or_unknown(&channel.leg.name))
             .put_as(prefix, "ConnectedLineNum", or_unknown(number))
             .put_as(prefix, "ConnectedLineName", or_unknown(name))
-            .put_as(
-                prefix,
-                "AccountCode",
-                channel
-                    .call
-                    .row
-                    .client
-                    .as_ref()
-                    .map_or("", |client| client.as_str()),
-            )
+            .put_as(prefix, "Language", LANGUAGE)
+            .put_as(prefix, "AccountCode", channel.account_code())
             .put_as(prefix, "Context", channel.context())
             .put_as(prefix, "Exten", channel.exten)
             .put_as(prefix, "Priority", 1)
@@ -297,6 +321,9 @@ impl Message<'_> {
                 "BridgeTechnology",
                 if size > 2 { "softmix" } else { "simple_bridge" },
             )
+            .put_as(prefix, "BridgeCreator", "<unknown>")
+            .put_as(prefix, "BridgeName", "<unknown>")
             .put_as(prefix, "BridgeNumChannels", size)
+            .put_as(prefix, "BridgeVideoSourceMode", "none")
     }
 }

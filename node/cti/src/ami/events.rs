@@ -1,5 +1,8 @@
 //! Serialised events, shared by the sessions of an audience.
 
+use strowger_core::ids::CallId;
+
+use super::dialplan::Dialplan;
 use super::filter::{Class, Filters};
 use super::message::Message;
 use super::{call_events, extensions, queues};
@@ -8,16 +11,38 @@ use crate::view::Update;
 #[derive(Default)]
 pub(crate) struct Events {
     text: String,
-    starts: Vec<(Class, usize)>,
+    /// With their offsets in the text.
+    entries: Vec<(Entry, usize)>,
+    pub(super) dialplan: Dialplan,
+    /// The calls that have begun since the last setup gap.
+    new_calls: Vec<CallId>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Entry {
+    Event(Class),
+    /// The place for a [`crate::limits::SETUP_GAP`].
+    SetupGap,
+    /// The place for the Originate results of the update with this index.
+    Originated(usize),
 }
 
 impl Events {
-    pub(super) fn from_update(update: &Update) -> &Self {
-        update.ami.get_or_init(|| Self::serialise(update))
+    pub(super) fn from_updates(updates: &[Update], dialplan: Dialplan) -> Self {
+        let mut events = Self {
+            dialplan,
+            ..Self::default()
+        };
+        for (index, update) in updates.iter().enumerate() {
+            if !update.originated.is_empty() {
+                events.mark(Entry::Originated(index));
+            }
+            events = Self::serialise(update, events);
+        }
+        events
     }
 
-    fn serialise(update: &Update) -> Self {
-        let mut events = Self::default();
+    fn serialise(update: &Update, mut events: Self) -> Self {
         // A member is added or unpaused before being called.
         for change in &update.agents {
             queues::membership_events(change, &mut events);
@@ -38,32 +63,56 @@ impl Events {
     }
 
     pub(super) fn add(&mut self, class: Class, name: &str) -> Message<'_> {
-        self.starts.push((class, self.text.len()));
+        self.mark(Entry::Event(class));
         let mut message = Message::new(&mut self.text, "Event", name);
         message.put("Privilege", class.privilege());
         message
     }
 
-    pub(super) fn bytes(&self) -> usize {
-        self.text.len()
+    pub(super) fn begin_call(&mut self, call: CallId) {
+        self.new_calls.push(call);
+    }
+
+    /// Separates the following events from the call's first Newchannel.
+    pub(super) fn end_setup(&mut self, call: CallId) {
+        if self.new_calls.contains(&call) {
+            self.new_calls.clear();
+            self.mark(Entry::SetupGap);
+        }
+    }
+
+    pub(super) fn text(&self) -> &str {
+        &self.text
+    }
+
+    pub(super) fn entries(&self) -> &[(Entry, usize)] {
+        &self.entries
     }
 
     /// Appends those that pass the filters.
     pub(super) fn select(&self, filters: &Filters, output: &mut String) {
-        if filters.passes_all() {
-            return output.push_str(&self.text);
-        }
+        output.push_str(&self.filtered(filters).text);
+    }
+
+    pub(super) fn filtered(&self, filters: &Filters) -> Self {
+        let mut selected = Self::default();
         let ends = self
-            .starts
+            .entries
             .iter()
             .skip(1)
             .map(|(_, start)| *start)
             .chain([self.text.len()]);
-        for (&(class, start), end) in self.starts.iter().zip(ends) {
-            let event = &self.text[start..end];
-            if filters.passes(class, event) {
-                output.push_str(event);
+        for (&(entry, start), end) in self.entries.iter().zip(ends) {
+            let text = &self.text[start..end];
+            if !matches!(entry, Entry::Event(class) if !filters.passes(class, text)) {
+                selected.mark(entry);
+                selected.text.push_str(text);
             }
         }
+        selected
+    }
+
+    fn mark(&mut self, entry: Entry) {
+        self.entries.push((entry, self.text.len()));
     }
 }

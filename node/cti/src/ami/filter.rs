@@ -1,5 +1,7 @@
 //! The events that a session has selected, by class (`Events`) and by pattern (`Filter`).
 
+use std::sync::Arc;
+
 use regex::bytes::{Regex, RegexBuilder};
 
 use super::message::boolean;
@@ -15,11 +17,20 @@ pub(super) enum Class {
     System = 1,
     Call = 1 << 1,
     Agent = 1 << 5,
+    User = 1 << 6,
     Dialplan = 1 << 11,
+    Security = 1 << 18,
 }
 
 impl Class {
-    const ALL: [Self; 4] = [Self::System, Self::Call, Self::Agent, Self::Dialplan];
+    const ALL: [Self; 6] = [
+        Self::System,
+        Self::Call,
+        Self::Agent,
+        Self::User,
+        Self::Dialplan,
+        Self::Security,
+    ];
 
     pub(super) fn privilege(self) -> &'static str {
         match self {
@@ -27,6 +38,8 @@ impl Class {
             Self::Call => "call,all",
             Self::Agent => "agent,all",
             Self::Dialplan => "dialplan,all",
+            Self::User => "user,all",
+            Self::Security => "security,all",
         }
     }
 }
@@ -37,7 +50,12 @@ pub struct Filters {
     muted: u32,
     include: Vec<Regex>,
     exclude: Vec<Regex>,
+    /// The patterns as received, one per line.
+    source: Arc<str>,
 }
+
+/// Equal for sessions that get the same events.
+pub(super) type Selection = (u32, Arc<str>);
 
 impl Filters {
     /// Adds a pattern for the whole text of an event; a leading `!` excludes.
@@ -59,6 +77,7 @@ impl Filters {
             .dfa_size_limit(PATTERN_BYTES)
             .build();
         list.push(regex.map_err(|error| format!("Filter did not compile: {error}"))?);
+        self.source = format!("{}{filter}\n", self.source).into();
         Ok(())
     }
 
@@ -83,6 +102,10 @@ impl Filters {
         };
         self.muted = !bits;
         bits != 0
+    }
+
+    pub(super) fn selection(&self) -> Selection {
+        (self.muted, Arc::clone(&self.source))
     }
 
     pub(super) fn passes_all(&self) -> bool {

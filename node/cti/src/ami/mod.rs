@@ -4,6 +4,8 @@
 mod call_actions;
 mod call_events;
 mod channel;
+mod delivery;
+mod dialplan;
 mod events;
 mod extensions;
 pub mod filter;
@@ -11,6 +13,7 @@ pub mod message;
 mod originate;
 mod queues;
 mod response;
+mod status;
 
 use std::io;
 use std::sync::Arc;
@@ -19,7 +22,9 @@ use bytes::BytesMut;
 use strowger_platform::fault::code;
 use tokio::time::{Instant, sleep_until};
 
-pub(crate) use self::events::Events;
+use self::delivery::Delivery;
+pub(crate) use self::delivery::Rendered;
+use self::events::Events;
 use self::filter::{Class, Filters};
 use self::message::{Request, decode};
 use self::originate::Originate;
@@ -27,7 +32,6 @@ use self::response::{Failure, Outcome, Response};
 use crate::Cti;
 use crate::connection::Connection;
 use crate::session::Session;
-use crate::view::Batch;
 
 const VERSION: &str = "11.0.0";
 /// Every item of a list repeats the id.
@@ -67,6 +71,7 @@ struct Manager {
     cti: Arc<Cti>,
     session: Session,
     filters: Filters,
+    delivery: Delivery,
     /// Bounded by the number of calls that extensions may have.
     originates: Vec<Originate>,
 }
@@ -101,7 +106,10 @@ async fn converse(cti: Arc<Cti>, connection: &mut Connection) -> io::Result<()> 
         let output = tokio::select! {
             // Events first: a stream of requests must not make a client fall behind.
             biased;
-            batch = manager.session.next() => manager.events(batch?.as_ref()),
+            batch = manager.session.next() => {
+                manager.send_events(batch?.as_ref(), connection).await?;
+                continue;
+            }
             () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
                 manager.expire_originates().await;
                 continue;
@@ -201,25 +209,9 @@ impl Manager {
             cti,
             session,
             filters,
+            delivery: Delivery::for_user(login.get("Username")),
             originates: Vec::new(),
         }
-    }
-
-    fn events(&mut self, batch: &Batch) -> String {
-        let mut output = String::with_capacity(
-            batch
-                .updates
-                .iter()
-                .map(|update| Events::from_update(update).bytes())
-                .sum(),
-        );
-        for update in &batch.updates {
-            for call in &update.originated {
-                self.finish_originate(call, &mut output);
-            }
-            Events::from_update(update).select(&self.filters, &mut output);
-        }
-        output
     }
 
     async fn execute(&mut self, request: &Request, response: &mut Response) -> Outcome {
