@@ -126,6 +126,11 @@ pub enum CallVerb {
         /// Call ID
         id: String,
     },
+    /// Offer a queued call to agents, without waiting for a routing application
+    Distribute {
+        /// Call ID
+        id: String,
+    },
     /// Boost a queued call's priority; the score is added to queue weight and wait time
     Prioritize {
         /// Call ID
@@ -279,6 +284,7 @@ pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
             next,
             owner,
         }),
+        CallVerb::Distribute { id } => session.act(Action::CallDistribute { call: id }),
         CallVerb::Prefer { id, agent } => session.act(Action::CallPrefer { call: id, agent }),
     }
 }

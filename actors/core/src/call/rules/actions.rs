@@ -80,11 +80,6 @@ impl State {
                 None => format!("nobody can pass on a party of {id} now"),
             })
         })?;
-        if asks == TransferMode::Here && self.has_level(3) && self.is_blind_only(id, leg, &to) {
-            return Err(Rejection::Conflict(format!(
-                "{to} is a queue, IVR, mailbox, room or parking slot, and cannot be consulted: use a blind transfer"
-            )));
-        }
         self.handle_refer(id, (leg, 0), to.clone(), asks);
         let last = self.calls.get(&id).and_then(|call| call.transfers.last());
         match last.map(|last| last.progress) {

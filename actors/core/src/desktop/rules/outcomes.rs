@@ -161,7 +161,7 @@ impl State {
             .get(key)
             .is_some_and(|agent| agent.manual_wrap_up.is_some())
         {
-            return crate::limits::WRAP_MAX_MS;
+            return limits::WRAP_MAX_MS;
         }
         let site = self.site(&key.0);
         let own = site.and_then(|site| site.agents.get(&key.1)?.wrap_ms);

@@ -164,7 +164,7 @@ impl State {
     }
 
     /// True if `to`, dialled by the party at `leg`, would take over the held party at once instead of ringing.
-    pub(crate) fn is_blind_only(&self, id: CallId, leg: LegId, to: &str) -> bool {
+    pub fn is_blind_only(&self, id: CallId, leg: LegId, to: &str) -> bool {
         let destination = self.calls.get(&id).and_then(|call| {
             let (site, by) = (
                 self.site(&call.tenant)?,
