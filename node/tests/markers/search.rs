@@ -182,6 +182,8 @@ fn assert_call_filters(fixture: &Fixture, stored: &Snapshot) {
     assert!(compare(
         &|filter, _| filter.outcome = Some("zeta1-outcome".into())
     ));
+    let answered = Some(strowger_core::call::Disposition::Answered);
+    assert!(compare(&|filter, _| filter.disposition = answered));
     assert!(compare(&|filter, _| filter.gave_up = true));
     assert!(compare(&|_, facets| facets.campaign = planted("campaign")));
     for figure in DrillDownStat::ALL {

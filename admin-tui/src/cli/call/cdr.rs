@@ -66,6 +66,9 @@ pub struct CdrFilterArgs {
     /// Filter by customer ID, number or name
     #[arg(long, value_name = "CUSTOMER")]
     pub customer: Option<String>,
+    /// Filter by disposition, such as answered or busy
+    #[arg(long, value_name = "NAME")]
+    pub disposition: Option<String>,
     /// Only abandoned calls
     #[arg(long)]
     pub gave_up: bool,
@@ -173,6 +176,7 @@ impl<'c> Pages<'c> {
             ("agent", selection.agent.clone()),
             ("team", selection.team.clone()),
             ("customer", selection.customer.clone()),
+            ("disposition", selection.disposition.clone()),
             ("gave_up", selection.gave_up.then(|| "true".to_owned())),
             ("trunk", selection.trunk.clone()),
             ("client", selection.client.clone()),
@@ -211,7 +215,12 @@ impl<'c> Pages<'c> {
         if !at.is_empty() {
             request = request.param(cursor, at);
         }
-        let page: Page = self.client.call(request.cast())?;
+        let mut page: Page = self.client.call(request.cast())?;
+        // An older node ignores `disposition`.
+        if let Some((name, Some(value))) = self.conditions.iter().find(|one| one.0 == "disposition")
+        {
+            page.records.retain(|cdr| cdr[*name] == value.as_str());
+        }
         self.next = page.next;
         self.zone = TimeZone::get(&page.timezone).unwrap_or(TimeZone::UTC);
         Ok(Some(page.records))

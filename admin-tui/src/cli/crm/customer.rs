@@ -67,8 +67,11 @@ pub enum CustomerVerb {
     /// List customers
     List {
         /// Filter by phone number
-        #[arg(long, value_name = "N")]
+        #[arg(long, value_name = "N", alias = "phone")]
         number: Option<String>,
+        /// Filter by e-mail address
+        #[arg(long, value_name = "ADDRESS")]
+        email: Option<String>,
         /// Filter by the prefix of any word in the name, or any substring of a Chinese name
         #[arg(long, value_name = "TEXT")]
         name: Option<String>,
@@ -165,13 +168,14 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
     match verb {
         CustomerVerb::List {
             number,
+            email,
             name,
             segment,
             after,
             limit,
         } => {
             let list = PagedList {
-                request: ops::customer_list()
+                request: list_request(session, email)?
                     .params(&[("number", number), ("name", name), ("segment", segment)])
                     .json_items(),
                 cursor: "id",
@@ -228,6 +232,26 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
             };
             print_paged(session, list, &shape::REFUSED)
         }
+    }
+}
+
+/// Fails on an older node, which ignores `email` and would list everyone.
+fn list_request(
+    session: &Session,
+    email: Option<String>,
+) -> Result<ops::Request<Vec<strowger_api::Customer>>, Failure> {
+    let Some(email) = email.map(|text| text.trim().to_lowercase()) else {
+        return Ok(ops::customer_list());
+    };
+    let request = ops::customer_list().param("email", &email);
+    let is_match = |value: &String| value.trim().to_lowercase() == email;
+    let found = session.client.call(request.clone())?;
+    match found.iter().all(|one| one.fields.values().any(is_match)) {
+        true => Ok(request),
+        false => Err(Failure::usage(
+            "the node does not support --email",
+            "upgrade all nodes first",
+        )),
     }
 }
 

@@ -4,6 +4,7 @@ use strowger_core::attribution::Attribution;
 use strowger_core::call::LegRole;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::conversation::{ConversationRow, MessageId, read};
+use strowger_core::crm::ownership::own_emails;
 use strowger_core::crm::{Case, Customer, Interaction, Record, lead};
 use strowger_core::number::E164;
 use strowger_core::ports::RowsRead;
@@ -176,6 +177,7 @@ impl Document {
 
     pub(super) fn add_customer(&mut self, row: &Customer) {
         self.add_substrings(&row.profile.name);
+        self.add_all(Field::Email, own_emails(&row.profile));
         self.add_all(Field::Segment, &row.standing.segments);
     }
 

@@ -46,6 +46,8 @@ pub enum Field {
     Counted,
     Customer,
     Disposition,
+    /// A customer's own e-mail address.
+    Email,
     /// The last [`GRAM`] digits of a party's number.
     Ending,
     /// The recording's CDR is erased.

@@ -16,7 +16,7 @@ use super::terms::{Document, Field, Query};
 use crate::feed::Change;
 
 /// Raise it with any change of the terms, including the order of [`Field`]. The index is then rebuilt.
-const VERSION: u32 = 4;
+const VERSION: u32 = 5;
 
 /// The DDL of an empty index.
 pub(crate) fn schema() -> String {

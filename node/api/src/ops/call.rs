@@ -66,6 +66,8 @@ pub struct CdrQuery {
     pub team: Option<String>,
     /// Filter by customer id, number or name.
     pub customer: Option<String>,
+    /// Filter by disposition, such as `answered` or `no_answer`.
+    pub disposition: Option<String>,
     /// Only abandoned calls.
     pub gave_up: Option<bool>,
     /// Inbound and outbound calls on this trunk.

@@ -9,7 +9,7 @@ operations! {
     /// Searches products for a lead.
     product_search(): GET "/v1/desk/products" query(ProductQuery) -> [DeskProduct],
         "products for a lead" [House, No, Own], Standard, errors [403, 404], ui [Hidden];
-    /// Lists customers by id, number, name or segment.
+    /// Lists the customers that match all filters.
     customer_list(): GET "/v1/customers" query(CustomerQuery) -> [Customer],
         "customer list" [All, No, No], Standard,
         ui [Title("Customer list"), Fields("id name numbers tier tags owner last_contact_at")];
@@ -214,7 +214,11 @@ pub struct ScreenPopQuery {
 /// Customer filters.
 #[derive(Debug, Deserialize, IntoParams)]
 pub struct CustomerQuery {
-    /// Phone number in national or international format.
+    /// Phone number in national or international format. Must not be empty.
+    pub phone: Option<String>,
+    /// E-mail address in a field such as `email` or `work_email`, ignoring case. Must not be empty.
+    pub email: Option<String>,
+    /// As `phone`, but ignored if empty.
     pub number: Option<String>,
     /// Prefix of the name or of any word in it; any substring for Chinese names.
     pub name: Option<String>,

@@ -1,5 +1,6 @@
 //! CRM: customers, records, cases and imports.
 
+pub mod customer_filter;
 pub mod customer_names;
 pub mod customers;
 pub mod fields;

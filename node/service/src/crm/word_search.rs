@@ -80,7 +80,7 @@ fn plain(text: &str) -> String {
 }
 
 /// True if each word of a text begins a word of the name.
-fn fits(name: &str, text: &str) -> bool {
+pub(super) fn fits(name: &str, text: &str) -> bool {
     let (name, text) = (plain(name), plain(text));
     words(&text).all(|word| words(&name).any(|own| own.starts_with(word)))
 }

@@ -16,8 +16,8 @@ use axum::response::{IntoResponse, Response};
 use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_api::ops::CdrQuery;
-use strowger_core::call::CallRow;
 use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::{CallRow, Disposition};
 use strowger_core::ids::{AgentId, CallId, CdrId, ClientName};
 use strowger_core::site::Site;
 use strowger_core::statistics::counted::DrillDownStat;
@@ -178,6 +178,11 @@ async fn wanted(reader: &Reader, asked: &CdrQuery) -> Result<CdrSelection, ApiEr
         agent: reader.resolve_filter(StatsGrouping::Agent, asked.agent.as_deref())?,
         team,
         customer,
+        disposition: asked
+            .disposition
+            .as_deref()
+            .map(parse_disposition)
+            .transpose()?,
         gave_up: asked.gave_up.unwrap_or(false),
         trunk: asked.trunk.clone(),
         client: reader.resolve_filter(StatsGrouping::Client, asked.client.as_deref())?,
@@ -208,6 +213,14 @@ async fn wanted(reader: &Reader, asked: &CdrQuery) -> Result<CdrSelection, ApiEr
         order,
         limit: asked.last.or(asked.limit).unwrap_or(limits::PAGE_DEFAULT),
         timezone: zone.iana_name().unwrap_or("UTC").to_owned(),
+    })
+}
+
+fn parse_disposition(name: &str) -> Result<Disposition, ApiError> {
+    Disposition::from_name(name).ok_or_else(|| {
+        let all = Disposition::ALL.map(Disposition::as_str).join(", ");
+        let next = format!("use one of {all}; filter by `outcome` for an agent's disposition code");
+        ApiError::bad_request(format!("unknown disposition \"{name:.40}\""), &next)
     })
 }
 

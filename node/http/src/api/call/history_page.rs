@@ -71,7 +71,7 @@ pub async fn page(reader: Reader, uri: Uri, headers: HeaderMap) -> Result<Respon
         .iter()
         .filter(|(name, _)| !UNLISTED.contains(&name.as_str()));
     let filters = filters.map(|(name, value)| match name.as_str() {
-        "counted" => label(value, language).to_owned(),
+        "counted" | "disposition" => label(value, language).to_owned(),
         _ => format!("{}: {value}", label(name, language)),
     });
     let mut document = Document {

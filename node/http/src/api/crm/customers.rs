@@ -1,4 +1,4 @@
-//! Customers: lists and cards are read from rows, changes and imports are proposed as commands.
+//! Customers: cards are read from rows, changes and imports are proposed as commands.
 //!
 //! Numbers and the values of fields are normalised here, before they are proposed.
 
@@ -7,13 +7,12 @@ use std::collections::BTreeSet;
 use axum::Json;
 use axum::extract::{Path, Query};
 use strowger_api as api;
-use strowger_api::ops::{CustomerQuery, PageQuery};
+use strowger_api::ops::PageQuery;
 use strowger_core::crm::from_file::FileColumns;
-use strowger_core::crm::merge::{canonical_id, read_merged};
-use strowger_core::crm::rules::customers::{customers_by_number, read_customer};
-use strowger_core::crm::segmentation::customers_in;
+use strowger_core::crm::merge::read_merged;
+use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{Customer, ImportRow, Profile, RejectedRow, keys};
-use strowger_core::ids::{CustomerId, TenantId};
+use strowger_core::ids::CustomerId;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::command::{CrmChange, Reply};
 use strowger_core::state::decode_row;
@@ -21,10 +20,9 @@ use strowger_platform::fault::code;
 use strowger_platform::masking::Mask;
 use strowger_service::commit::{outcome_unknown, wait_stored};
 use strowger_service::crm::customers::{
-    CustomerInput, by_name, input_from_line, invalid_body, normalise_profile, page_limit,
-    parse_number, propose, read_blocking, tenant_and_site,
+    CustomerInput, input_from_line, invalid_body, normalise_profile, page_limit, propose,
+    read_blocking, tenant_and_site,
 };
-use strowger_service::crm::word_search::by_words;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::outbound::do_not_call;
 use strowger_service::reader::{Reader, Unscoped};
@@ -35,75 +33,6 @@ use strowger_table::crm::forbids_calls;
 use super::batch_import::{self, BatchPosition, Row, Upload};
 use super::merge;
 use crate::limits;
-
-pub async fn list(
-    Unscoped(context): Unscoped,
-    Query(wanted): Query<CustomerQuery>,
-) -> Result<Json<Vec<api::Customer>>, ApiError> {
-    let (tenant, site) = tenant_and_site(&context)?;
-    let limit = page_limit(wanted.limit);
-    let number = wanted.number.as_deref().filter(|text| !text.is_empty());
-    let name = wanted.name.filter(|name| !name.is_empty());
-    let is_loose = wanted.loose == Some(true);
-    let id = number.or(name.as_deref()).filter(|_| is_loose);
-    let id = id.map(CustomerId::from);
-    let number = match number.map(|text| parse_number(&site.numbering, text)) {
-        Some(Err(_)) if is_loose => None,
-        number => number.transpose().map_err(invalid_body)?,
-    };
-    if number.is_some() {
-        context.permit_number_search()?;
-    }
-    if name.is_some() {
-        context.permit_name_search()?;
-    }
-    let segment = wanted.segment.filter(|name| !name.is_empty());
-    if let Some(name) = &segment
-        && site.segment(name).is_none()
-    {
-        let known = site.standing.segments.iter().map(|one| one.name.as_str());
-        return Err(ApiError::unknown_name("segment", name, known));
-    }
-    let found = read_blocking(&context, move |rows| {
-        let after = wanted.after.filter(|after| !after.is_empty());
-        let after = after.map(CustomerId::from);
-        if let Some(name) = &segment {
-            return customers_in(rows, &tenant, name, after.as_ref(), limit);
-        }
-        if let Some(id) = id {
-            let own = read_customer(rows, &tenant, &canonical_id(rows, &tenant, id));
-            let mut found = Vec::from_iter(own);
-            if let Some(number) = number {
-                found.extend(customers_by_number(rows, &tenant, number));
-            } else if let Some(name) = &name {
-                found.extend(by_words(rows, &tenant, name, limit));
-            }
-            let mut seen = BTreeSet::new();
-            found.retain(|one| seen.insert(one.profile.id.clone()));
-            return found;
-        }
-        match (number, name) {
-            (Some(number), _) => customers_by_number(rows, &tenant, number),
-            (None, Some(name)) => by_name(rows, &tenant, &name, after.as_ref(), limit),
-            (None, None) => by_id(rows, &tenant, after.as_ref(), limit),
-        }
-    });
-    let (found, mask) = (found.await?, Principal::current()?.mask);
-    let shown = found.iter().take(limit).map(view::crm::customer);
-    Ok(Json(shown.map(|one| mask.redact_customer(one)).collect()))
-}
-
-fn by_id(
-    rows: &dyn RowsRead,
-    tenant: &TenantId,
-    after: Option<&CustomerId>,
-    limit: usize,
-) -> Vec<Customer> {
-    let after = after.map(|id| keys::customer(tenant, id));
-    let prefix = keys::customers(tenant);
-    let page = rows.scan(Table::Customer, &prefix, after.as_deref(), limit);
-    page.iter().filter_map(|(_, row)| decode_row(row)).collect()
-}
 
 pub async fn card(
     reader: Reader,

@@ -4,6 +4,7 @@ pub mod batch_import;
 pub mod cases;
 pub mod connector_test;
 pub mod contact_import;
+mod customer_list;
 pub mod customers;
 pub mod gdpr;
 pub mod import_check;
@@ -17,7 +18,7 @@ pub mod write_back;
 
 routes! {
     product_search => leads::products,
-    customer_list => customers::list,
+    customer_list => customer_list::list,
     customer_show => customers::card,
     customer_create => customers::create,
     customer_replace => customers::put,

@@ -37,6 +37,7 @@ impl CdrSearchFilter {
             (Field::Client, self.client.as_deref()),
             (Field::Campaign, campaign),
             (Field::Counted, self.counted.map(DrillDownStat::as_str)),
+            (Field::Disposition, self.disposition.map(|one| one.as_str())),
             (Field::Abandoned, self.gave_up.then_some("")),
         ];
         let mut attributes: Vec<(Field, Vec<String>)> = single

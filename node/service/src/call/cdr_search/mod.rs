@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use strowger_analytics::search::{Collection, Query, SearchIndex};
 use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{LegRole, LegRow};
+use strowger_core::call::{Disposition, LegRole, LegRow};
 use strowger_core::cluster::meta::{META_KEY, MetaRow};
 use strowger_core::ids::{AgentId, CallId, ClientName, CustomerId, Extension, QueueName};
 use strowger_core::number::E164;
@@ -50,6 +50,8 @@ pub struct CdrSearchFilter {
     pub team: Option<BTreeSet<AgentId>>,
     /// The call was with this customer.
     pub customer: Option<CustomerId>,
+    /// How the call ended.
+    pub disposition: Option<Disposition>,
     /// The caller gave up before an answer.
     pub gave_up: bool,
     /// The call came or went over this trunk.
@@ -232,6 +234,7 @@ impl CdrSearchFilter {
             && self.statement.as_ref().is_none_or(|one| one.contains(row))
             && (self.client.is_none() || self.client.as_deref() == client)
             && (self.customer.is_none() || self.customer == row.customer)
+            && self.disposition.is_none_or(|one| one == row.disposition)
             && (!self.gave_up || row.is_abandoned())
             && self.trunk.as_ref().is_none_or(|name| row.uses_trunk(name))
 // A search would reveal a withheld number.
