@@ -2,7 +2,7 @@
 
 use axum::Json;
 use axum::extract::rejection::JsonRejection;
-use axum::extract::{FromRequest, Request};
+use axum::extract::{FromRequest, OriginalUri, Request};
 use axum::http::{HeaderValue, Method, StatusCode, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
@@ -248,7 +248,7 @@ pub async fn no_such_path(uri: Uri) -> ApiError {
 }
 
 /// The path exists, but not with this method.
-pub async fn no_such_method(method: Method, uri: Uri) -> Response {
+pub async fn no_such_method(method: Method, OriginalUri(uri): OriginalUri) -> Response {
     let what = format!("method {method} is not allowed on {}", uri.path());
     let refused = ApiError::bad_request(what, "see /v1/openapi.json");
     let mut response = refused.into_response();

@@ -3,9 +3,11 @@
 
 #[macro_use]
 mod declaration;
+mod renamed;
 mod request;
 
 pub use self::declaration::*;
+pub use self::renamed::RENAMED;
 pub use self::request::{Request, percent_decode, percent_encode};
 
 macro_rules! domains {

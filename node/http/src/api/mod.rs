@@ -28,6 +28,7 @@ mod pages;
 mod pbx;
 mod quality;
 mod recording;
+mod renamed;
 mod router;
 mod search;
 mod security;

@@ -33,7 +33,15 @@ fn derive() -> Value {
     let mut document = json!(Description::openapi());
     let mut components = Components::new();
     for one in ops::all().filter(|one| !one.flags.contains(&Flag::Unlisted)) {
-        document["paths"][one.path][one.method.to_lowercase()] = describe(one, &mut components);
+        let (path, method) = (one.standard_path(), one.method.to_lowercase());
+        let entry = describe(one, &mut components);
+        if path != one.path {
+            let old = &mut document["paths"][one.path][&method];
+            old.clone_from(&entry);
+            old["deprecated"] = json!(true);
+            old["description"] = json!(format!("Use `{} {path}`.", one.method));
+        }
+        document["paths"][path][method] = entry;
     }
     for (name, schema) in std::collections::BTreeMap::from_iter(components) {
         document["components"]["schemas"][name] = json!(schema);

@@ -59,6 +59,10 @@ fn routes() -> Vec<Route> {
 }
 
 pub(super) fn router(context: Arc<NodeContext>) -> Router {
+    super::renamed::with_successors(declared(context))
+}
+
+fn declared(context: Arc<NodeContext>) -> Router {
     let routes = routes();
     let of = |class| {
         let routes = routes.iter().filter(|(one, _)| one.class == class);

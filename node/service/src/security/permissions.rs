@@ -74,7 +74,7 @@ mod tests {
             let [supervisor, reader, agent, user] =
                 [Role::Supervisor, Role::Reader, Role::Agent, Role::User]
                     .map(|role| one.grant(role).label());
-            let (name, method, path) = (one.name, one.method, one.path);
+            let (name, method, path) = (one.name, one.method, one.standard_path());
             text.push_str(&format!(
                 "| {name} | `{method} {path}`{command} | {supervisor} | {reader} | {agent} | {user} |\n"
             ));
