@@ -4,6 +4,13 @@ use std::time::Duration;
 
 pub use strowger_platform::limits::*;
 
+/// Unknown parameters and fields that a response names; further ones are omitted. Proxies limit a response's headers,
+/// nginx to 4 KiB.
+pub const UNKNOWN_INPUTS_MAX: usize = 20;
+
+/// Each of those names is truncated to this many bytes.
+pub const UNKNOWN_INPUT_BYTES_MAX: usize = 100;
+
 /// Customers at whom one request for a trial looks; the next request goes on. A rule that fits nobody would
 /// otherwise take minutes.
 pub const CUSTOMERS_TRIED: usize = 20_000;

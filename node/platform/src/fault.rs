@@ -190,6 +190,8 @@ pub mod code {
     pub const NOT_FOUND: &str = "SW0602";
     /// The request is malformed.
     pub const BAD_REQUEST: &str = "SW0603";
+    /// A strict request has an unknown parameter or field.
+    pub const UNKNOWN_INPUT: &str = "SW1282";
     /// The exchange refused the command.
     pub const REFUSED: &str = "SW0604";
     /// No majority of nodes can be reached.

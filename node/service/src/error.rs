@@ -163,7 +163,7 @@ impl ApiError {
             code::SITE_ADDRESS => StatusCode::UNPROCESSABLE_ENTITY,
             code::SHORT_HISTORY | code::NAME_HAS_DATA => StatusCode::CONFLICT,
             code::INVALID_SHIFT => StatusCode::UNPROCESSABLE_ENTITY,
-            code::QUERY_INVALID => StatusCode::BAD_REQUEST,
+            code::QUERY_INVALID | code::UNKNOWN_INPUT => StatusCode::BAD_REQUEST,
             code::QUERY_LIMIT => StatusCode::UNPROCESSABLE_ENTITY,
             code::QUERY_UNAVAILABLE => StatusCode::SERVICE_UNAVAILABLE,
             code::FAX_DOCUMENT => StatusCode::UNPROCESSABLE_ENTITY,

@@ -152,6 +152,8 @@ pub enum Class {
 pub enum Flag {
     /// A write that is accepted while disks are full: repairs, logins, opt-outs, and finishing work in progress.
     Essential,
+    /// The query applies only to a CSV body; a JSON body has the same options as fields.
+    CsvQuery,
     /// No OpenAPI entry is derived.
     Unlisted,
     /// The role `user` may use it for its own extension. That role is denied everything else.

@@ -52,8 +52,8 @@ operations! {
     /// Imports extensions with existing passwords into the active site configuration, or updates them.
     ///
     /// Accepts JSON, or raw `text/csv` with `file`, `replace` and `dry_run` as query parameters.
-    extension_import(): POST "/v1/extensions/import" body(ExtensionImport) -> ExtensionsImported,
-        "extension import" [No, No, No], Import, errors [404, 409, 422, 503], ui [Hidden];
+    extension_import(): POST "/v1/extensions/import" query(ExtensionImportQuery) body(ExtensionImport) -> ExtensionsImported,
+        "extension import" [No, No, No], Import + CsvQuery, errors [404, 409, 422, 503], ui [Hidden];
     /// Lists provisioned phones.
     phone_list(): GET "/v1/phones" -> [Phone],
         "phone list" [All, All, No], Standard,
@@ -67,8 +67,8 @@ operations! {
     /// Adds or updates provisioned phones in one atomic import.
     ///
     /// Accepts JSON, or raw `text/csv` with `file` and `dry_run` as query parameters.
-    phone_import(): POST "/v1/phones/import" body(PhoneImport) -> PhonesImported,
-        "phone import" [No, No, No], Import, errors [409, 422, 503], ui [Hidden];
+    phone_import(): POST "/v1/phones/import" query(PhoneImportQuery) body(PhoneImport) -> PhonesImported,
+        "phone import" [No, No, No], Import + CsvQuery, errors [409, 422, 503], ui [Hidden];
     /// Allows a phone to fetch a password again, for example after a factory reset.
     phone_renew(mac): POST "/v1/phones/{mac}/renew" -> Phone,
         "phone renew" [No, No, No], Standard, errors [404, 503], ui [Secret("url"), Destructive];
@@ -86,4 +86,26 @@ pub struct RouteTestQuery {
     pub to: String,
     /// Call time: RFC 3339, or a date or time in the tenant's time zone. Defaults to now.
     pub at: Option<String>,
+}
+
+/// The options of an extension import whose body is CSV.
+#[derive(Debug, Default, Deserialize, IntoParams)]
+#[serde(default)]
+pub struct ExtensionImportQuery {
+    /// CSV only: the file name for error messages.
+    pub file: Option<String>,
+    /// CSV only: as `replace` in the JSON body.
+    pub replace: bool,
+    /// CSV only: validate without importing.
+    pub dry_run: bool,
+}
+
+/// The options of a phone import whose body is CSV.
+#[derive(Debug, Default, Deserialize, IntoParams)]
+#[serde(default)]
+pub struct PhoneImportQuery {
+    /// CSV only: the file name for error messages.
+    pub file: Option<String>,
+    /// CSV only: validate without importing.
+    pub dry_run: bool,
 }

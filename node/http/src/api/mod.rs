@@ -38,6 +38,7 @@ mod targets;
 mod training;
 mod transcript;
 mod trunk;
+mod unknown_inputs;
 mod voicemail;
 mod web;
 

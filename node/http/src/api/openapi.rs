@@ -13,7 +13,8 @@ use utoipa::OpenApi;
 #[openapi(
     info(
         title = "Strowger",
-        description = "The REST API of a Strowger node, version 1."
+        description = "The REST API of a Strowger node, version 1. The response header `Strowger-Unknown-Inputs` names \
+            unknown query parameters and body fields; send `Prefer: handling=strict` to have them refused."
     ),
     components(schemas(
         strowger_api::ErrorBody,

@@ -278,6 +278,7 @@ pub async fn cors(request: Request, next: Next) -> Response {
         response.headers_mut().insert(name, value);
     };
     say(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*");
+    say(header::ACCESS_CONTROL_EXPOSE_HEADERS, "*");
     if asks_leave {
         say(
             header::ACCESS_CONTROL_ALLOW_METHODS,
@@ -285,7 +286,7 @@ pub async fn cors(request: Request, next: Next) -> Response {
         );
         say(
             header::ACCESS_CONTROL_ALLOW_HEADERS,
-            "authorization, content-type, strowger-reason",
+            "authorization, content-type, prefer, strowger-reason",
         );
         // Browsers ask again after two hours at the latest.
         say(header::ACCESS_CONTROL_MAX_AGE, "7200");

@@ -67,7 +67,10 @@ fn declared(context: Arc<NodeContext>) -> Router {
     let of = |class| {
         let routes = routes.iter().filter(|(one, _)| one.class == class);
         routes.fold(Router::new(), |router, (one, handler)| {
-            router.route(one.path, handler.clone())
+            router.route(
+                one.path,
+                super::unknown_inputs::checked(one, handler.clone()),
+            )
         })
     };
     let limit = DefaultBodyLimit::max;

@@ -9,9 +9,9 @@ use axum::extract::Query;
 use axum::extract::rejection::BytesRejection;
 use axum::http::{HeaderMap, header};
 use futures_util::{StreamExt, stream};
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use strowger_api as api;
+use strowger_api::ops::ExtensionImportQuery;
 use strowger_core::ids::Extension;
 use strowger_core::pbx::follow_me::FollowMeChange;
 use strowger_core::state::command::{Action, Command};
@@ -27,15 +27,6 @@ use crate::api::site::versions::{apply, mail_server_warning, plan, seal_secrets}
 
 /// Follow Me commands in flight, so that they share log entries.
 const COMMITS_IN_FLIGHT: usize = 64;
-
-/// The options of an import whose body is CSV. A JSON body has its own.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub struct ExtensionImportQuery {
-    file: Option<String>,
-    replace: bool,
-    dry_run: bool,
-}
 
 pub async fn import(
     Unscoped(context): Unscoped,

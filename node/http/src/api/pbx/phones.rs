@@ -5,8 +5,8 @@ use axum::body::Bytes;
 use axum::extract::rejection::BytesRejection;
 use axum::extract::{Path, Query};
 use axum::http::HeaderMap;
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::PhoneImportQuery;
 use strowger_core::ids::Mac;
 use strowger_core::pbx::provisioning::{PhoneRow, PhoneSpec};
 use strowger_core::site::Site;
@@ -20,14 +20,6 @@ use strowger_site::phones::{Ports, models, table};
 use strowger_site::sheet::Sheet;
 
 use super::extension_import::{as_csv, from_json};
-
-/// The options of an import whose body is CSV. A JSON body has its own.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub struct PhoneImportQuery {
-    file: Option<String>,
-    dry_run: bool,
-}
 
 pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Phone>> {
     let ports = context.phone_files.ports();

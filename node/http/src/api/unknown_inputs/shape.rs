@@ -1,0 +1,128 @@
+//! The field names that a request body's schema allows. Serde cannot report the others within flattened structs and
+//! tagged enums.
+
+use std::collections::BTreeMap;
+
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
+use strowger_api::ops::{Components, SchemaFn};
+
+use super::member;
+
+/// The fields of an object, or of each object in an array. The default allows anything.
+#[derive(Default)]
+pub struct Shape {
+    /// `None` if the schema lists none.
+    fields: Option<BTreeMap<String, Shape>>,
+    /// Further fields, by the object's `type`.
+    variants: BTreeMap<String, Shape>,
+    /// The values of a map.
+    values: Option<Box<Shape>>,
+}
+
+impl Shape {
+    pub fn of(schema: SchemaFn) -> Self {
+        let (mut shape, mut components) = (Self::default(), Components::new());
+        let root = schema(&mut components);
+        shape.add(&root, &json!(BTreeMap::from_iter(components)), &[]);
+        shape
+    }
+
+    pub fn empty_object() -> Self {
+        Self {
+            fields: Some(BTreeMap::new()),
+            ..Self::default()
+        }
+    }
+
+    /// Reports the path and name of each unknown field. Values stay unparsed, since they may be whole files.
+    pub fn find_unknown(&self, json: &str, path: &str, report: &mut dyn FnMut(&str, &str)) {
+        if self.allows_anything() {
+            return;
+        }
+        if !json.starts_with('[') {
+            return self.check_object(json, path, report);
+        }
+        for item in serde_json::from_str::<Vec<&RawValue>>(json).unwrap_or_default() {
+            self.check_object(item.get(), path, report);
+        }
+    }
+
+    fn check_object(&self, json: &str, path: &str, report: &mut dyn FnMut(&str, &str)) {
+        let object: BTreeMap<String, &RawValue> = serde_json::from_str(json).unwrap_or_default();
+        let tag = object
+            .get("type")
+            .and_then(|tag| serde_json::from_str::<String>(tag.get()).ok());
+        let variant = tag.and_then(|tag| self.variants.get(&tag));
+        if variant.is_none() && !self.variants.is_empty() {
+            // The handler refuses the `type`.
+            return;
+        }
+        for (name, value) in &object {
+            match variant
+                .and_then(|one| one.field(name))
+                .or_else(|| self.field(name))
+            {
+                Some(shape) if shape.allows_anything() => {}
+                Some(shape) => shape.find_unknown(value.get(), &member(path, name), report),
+                None => report(path, name),
+            }
+        }
+    }
+
+    fn field(&self, name: &str) -> Option<&Self> {
+        let declared = self.fields.as_ref().and_then(|fields| fields.get(name));
+        declared.or(self.values.as_deref())
+    }
+
+    fn allows_anything(&self) -> bool {
+        self.fields.is_none()
+            && self.variants.is_empty()
+            && self.values.as_deref().is_none_or(Self::allows_anything)
+    }
+
+    /// `parents` are the references that lead here; a recursive schema is followed once.
+    fn add(&mut self, schema: &Value, components: &Value, parents: &[&str]) {
+        let reference = schema["$ref"]
+            .as_str()
+            .and_then(|path| path.rsplit('/').next());
+        if let Some(name) = reference.filter(|name| !parents.contains(name)) {
+            self.add(&components[name], components, &[parents, &[name]].concat());
+        }
+        for part in items(&schema["allOf"]).chain(schema.get("items")) {
+            self.add(part, components, parents);
+        }
+        for part in items(&schema["oneOf"]).chain(items(&schema["anyOf"])) {
+            let tag = items(&part["allOf"])
+                .chain([part])
+                .find_map(|one| one.pointer("/properties/type/enum/0")?.as_str());
+            match tag {
+                Some(tag) => self
+                    .variants
+                    .entry(tag.to_owned())
+                    .or_default()
+                    .add(part, components, parents),
+                None => self.add(part, components, parents),
+            }
+        }
+        for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+            let fields = self.fields.get_or_insert_default();
+            fields
+                .entry(name.clone())
+                .or_default()
+                .add(field, components, parents);
+        }
+        if let Some(values) = schema
+            .get("additionalProperties")
+            .filter(|one| one.as_bool() != Some(false))
+        {
+            self.values
+                .get_or_insert_default()
+                .add(values, components, parents);
+        }
+    }
+}
+
+fn items(array: &Value) -> impl Iterator<Item = &Value> {
+    array.as_array().into_iter().flatten()
+}
