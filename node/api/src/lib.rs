@@ -363,8 +363,8 @@ pub struct Callback {
     pub name: Option<String>,
     /// The DID the customer dialled, used as caller ID for the callback.
     pub to: String,
-    /// `waiting`, `closed` (outside callback hours), `offered` (ringing the agent first), `dialling` or `resting`
-    /// (between attempts).
+    /// `waiting`, `closed` (outside callback hours), `offered` (ringing the agent first), `dialling`, `resting`
+    /// (between attempts) or `suspended`.
     pub state: String,
     /// When it was requested.
     pub taken_at: String,

@@ -1,6 +1,7 @@
 //! The OpenAPI 3.1 document, derived from the declared operations.
 
 mod complete;
+mod enums;
 
 use axum::Json;
 use axum::http::StatusCode;

@@ -33,6 +33,7 @@ pub fn complete(mut document: Value) -> Value {
     let mut common = schemas["Event"].take();
     common["properties"]["author"] = json!({"type": "string", "description": "Name of the token whose request caused the event."});
     add_union(schemas, "Event", &common, EVENT_TYPES.iter().map(event));
+    super::enums::add_enums(&mut document);
     document
 }
 
@@ -125,10 +126,10 @@ pub fn content(schema: &str) -> Value {
     json!({"application/json": {"schema": {"$ref": reference(schema)}}})
 }
 
-fn reference(schema: &str) -> String {
+pub fn reference(schema: &str) -> String {
     format!("#/components/schemas/{schema}")
 }
 
-fn entries(object: &mut Value) -> impl Iterator<Item = (&String, &mut Value)> {
+pub fn entries(object: &mut Value) -> impl Iterator<Item = (&String, &mut Value)> {
     object.as_object_mut().into_iter().flatten()
 }
