@@ -4,6 +4,7 @@
 //! an operation for which `requests.txt` yields no valid request, fails a test by name.
 
 mod bulk;
+mod contract;
 mod events;
 mod expiry;
 mod fixture;

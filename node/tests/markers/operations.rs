@@ -333,7 +333,7 @@ impl Principal {
 }
 
 /// Every operation with a person's IDs: reads first, and last what removes the objects of others.
-fn templates(fixture: &Fixture, person: usize) -> Vec<Template> {
+pub(super) fn templates(fixture: &Fixture, person: usize) -> Vec<Template> {
     let values = Values::new(|name| fixture.variables[person].get(name));
     let operations =
         permissions::all().chain(ops::all().filter(|one| one.access == Access::Public));
