@@ -9,6 +9,7 @@ mod actor;
 mod admission;
 mod announcing;
 mod dtmf;
+mod dtmf_sender;
 mod ending;
 mod hearing;
 mod ivr;
@@ -140,6 +141,7 @@ pub struct CallState {
     admission: admission::Admission,
     /// Keys of a phone that dials during a talk.
     typed: DigitBuffer,
+    dtmf_sender: dtmf_sender::DtmfSender,
     /// Keys of a caller in a menu, flow or mailbox.
     prompted: IvrInputState,
     /// A copy of the row as it was last seen. Most messages find it unchanged.
@@ -546,6 +548,9 @@ impl CallState {
             }
         }
         self.confirm_admission(row, myself);
+        if let Some(row) = row {
+            self.send_queued_dtmf(row, myself);
+        }
         let all_gone = self
             .observed
             .legs

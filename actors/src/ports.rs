@@ -287,6 +287,12 @@ pub trait Legs: Send + Sync + 'static {
     /// latest after [`CODE_AWAITED`](crate::limits::CODE_AWAITED).
     fn route_dtmf(&self, _leg: LegId, _keys: &str, _party: DtmfRecipient) {}
 
+    /// Sends a digit to the far end of a leg, in its DTMF mode.
+    fn send_dtmf(&self, _leg: LegId, _digit: DtmfDigit, _duration_ms: u32) {}
+
+    /// Handles a digit as if the far end of a leg had sent it.
+    fn inject_dtmf(&self, _leg: LegId, _digit: DtmfDigit, _duration_ms: u32) {}
+
     /// Looks something up for a caller of this tenant. The answer may be given up at any time.
     fn lookup(&self, _tenant: &TenantId, _question: &LookupRequest) -> LookupFuture {
         Box::pin(std::future::ready(MenuAnswer::Silence))

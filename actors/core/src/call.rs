@@ -5,6 +5,7 @@
 
 mod caller;
 pub mod cdr;
+pub mod control;
 pub mod data;
 pub mod external;
 mod flow;
@@ -547,7 +548,7 @@ pub struct CallRow {
     /// The path to the menu or voicemail box that the caller returns to if the chosen target fails.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub return_path: Vec<crate::site::Script>,
-    /// When the caller last returned there.
+    /// When the caller last returned there, or was otherwise routed afresh.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub returned_at: TimeMs,
     /// The caller's answers after the talk with an agent.
@@ -619,6 +620,18 @@ pub struct CallRow {
     /// Since when it has been waiting for `cps_out`.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub paced_since: Option<TimeMs>,
+    /// The caller ID that the originating command chose.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub caller_id: Option<crate::number::E164>,
+    /// Set for a customer-first call.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub customer_first: Option<Box<control::CustomerFirst>>,
+    /// The internal destination of the last redirect.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub redirected_to: Option<String>,
+    /// Recent DTMF sequences sent by command, oldest first.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub dtmf: Vec<control::QueuedDtmf>,
 }
 
 impl CallRow {
@@ -749,7 +762,7 @@ impl CallRow {
             self.stage,
             Stage::Dialling(_) | Stage::Offering(_) | Stage::VoicemailPreview(_)
         );
-        is_callback || self.is_originating() || self.is_unattended() || self.sends_fax
+        is_callback || self.is_ringing_first_party() || self.is_unattended() || self.sends_fax
     }
 
     /// True while phones ring of the extension that is to call: there is no caller's leg yet.

@@ -58,6 +58,7 @@ impl Actor for CallActor {
             resuming_since: None,
             admission: Default::default(),
             typed: DigitBuffer::default(),
+            dtmf_sender: Default::default(),
             prompted: IvrInputState::default(),
             row: None,
             seen: false,

@@ -740,6 +740,9 @@ impl App {
                 to: text,
                 auto_answer: true,
                 data: Default::default(),
+                caller_id: None,
+                customer_first: false,
+                timeout_ms: None,
             },
         };
         vec![Effect::Give(vec![action])]

@@ -310,6 +310,9 @@ fn keys_give_the_commands_of_their_stage() {
         to: "01062345678".to_owned(),
         auto_answer: true,
         data: Default::default(),
+        caller_id: None,
+        customer_first: false,
+        timeout_ms: None,
     };
     let end = ended("complaint/late delivery", None);
     let record = |on| Action::CallRecord { call: call(), on };

@@ -751,6 +751,9 @@ impl App {
                     to,
                     auto_answer: false,
                     data: Default::default(),
+                    caller_id: None,
+                    customer_first: false,
+                    timeout_ms: None,
                 };
                 Plan::Now(deed(what, action, None))
             }

@@ -11,6 +11,7 @@ mod alarms;
 mod blocklist;
 mod board;
 mod ca;
+mod call_control;
 mod campaign_results;
 mod cases;
 mod clock;
@@ -84,6 +85,10 @@ pub use self::board::{
     BoardService, BoardTrend,
 };
 pub use self::ca::{CaBundle, CaCertificate, CaNode, CaRotation, CaStatus, CaStepOptions};
+pub use self::call_control::{
+    CallConferenceRequest, CallDataRequest, CallDtmfRequest, CallMonitorRequest, CallParkRequest,
+    CallRecordRequest, CallRedirectRequest, CallResult, CallTransferRequest, NewCall,
+};
 pub use self::campaign_results::{
     AnswerCount, CampaignResults, PercentEstimate, TaskConversion, TaskResponse, VariantResult,
 };
@@ -494,6 +499,38 @@ pub enum Action {
         /// Initial call data.
         #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
         data: std::collections::BTreeMap<String, String>,
+        /// Caller ID: one of the site's public numbers. Defaults to that of the extension and trunk.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        caller_id: Option<String>,
+        /// Calls the external number first. The calling side may then also be the number of a queue, ring group or IVR.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        customer_first: bool,
+        /// Ring timeout of the first party, up to the default of 60,000.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        timeout_ms: Option<u64>,
+    },
+    /// Sends a queued, ringing, IVR or bot call to another destination. A connected call is blind-transferred.
+    CallRedirect {
+        /// Call id.
+        call: String,
+        /// An extension, a number of the site or `queue:NAME`.
+        to: String,
+    },
+    /// Sends DTMF.
+    CallDtmf {
+        /// Call id.
+        call: String,
+        /// Up to 64 of `0-9*#A-D`, and `w` for a pause of 500 ms.
+        digits: String,
+        /// Leg id; defaults to the remote party.
+        #[serde(default)]
+        leg: Option<String>,
+        /// Duration of each digit, 40 to 2,000. Default 100.
+        #[serde(default)]
+        duration_ms: Option<u32>,
+        /// Handles the digits as if that party had pressed them, so that an IVR or bot gets them. Needs an unscoped token.
+        #[serde(default)]
+        receive: bool,
     },
     /// Sets call data. An empty value removes its variable.
     CallData {

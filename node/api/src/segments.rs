@@ -59,7 +59,7 @@ pub struct Segment {
 pub struct Exit {
     /// The queue.
     pub queue: String,
-    /// `max_wait`, `full`, `no_agents` or `key`.
+    /// `max_wait`, `full`, `no_agents`, `key` or `redirect`.
     pub cause: String,
     /// When the caller left it.
     pub at: String,

@@ -87,6 +87,11 @@ impl ApiError {
                     "`strowger campaign list` shows the remaining tasks and when they are due";
                 Self::new(code::NOBODY_DUE, refusal.to_string(), next)
             }
+            Rejection::CallControl(error) => Self::new(
+                code::REFUSED,
+                error.to_string(),
+                "see docs/integrators/call-control.md",
+            ),
             Rejection::DialHeld(_) => {
                 let next = "try again shortly; the task stays on the call list";
                 Self::new(code::REFUSED, refusal.to_string(), next)

@@ -52,6 +52,7 @@ use strowger_core::call::{CallRow, Cause};
 use strowger_core::ids::{BlobId, CallId, LegId, TenantId};
 use strowger_core::ivr::flow::lookup::LookupRequest;
 use strowger_core::ivr::flow::secure_dtmf::SecretCheckRequest;
+use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::pbx::transfer::TransferReport;
 use strowger_core::recording::RecordedLegs;
 use strowger_core::voicemail::mailbox::CallerRecording;
@@ -134,7 +135,7 @@ pub(super) struct LegEntry {
     replies: bool,
     playing: Option<(PlayToken, Audio)>,
     /// Takes DTMF to the voice bot. Dropping it ends the session.
-    pub(super) bot: Option<tokio::sync::mpsc::Sender<strowger_core::ivr::speech::DtmfDigit>>,
+    pub(super) bot: Option<tokio::sync::mpsc::Sender<DtmfDigit>>,
     /// While a recording goes on after the stretch that plays: learns of its end, and of the next token.
     goes_on: Option<oneshot::Sender<PlayToken>>,
     /// The far end hears a mix, even if only of one other.
@@ -805,6 +806,14 @@ impl Legs for NodeLegs {
 
     fn route_dtmf(&self, leg: LegId, keys: &str, party: DtmfRecipient) {
         dtmf::resolve_digits(&self.shared, leg, keys, party);
+    }
+
+    fn send_dtmf(&self, leg: LegId, digit: DtmfDigit, duration_ms: u32) {
+        dtmf::send(&self.shared, leg, digit, duration_ms);
+    }
+
+    fn inject_dtmf(&self, leg: LegId, digit: DtmfDigit, duration_ms: u32) {
+        dtmf::inject(&self.shared, leg, digit, duration_ms);
     }
 
     fn audio_duration(&self, sound: BlobId) -> Duration {

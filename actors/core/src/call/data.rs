@@ -60,3 +60,24 @@ pub fn failed_verification(variables: &Variables) -> bool {
 pub fn is_private(name: &str) -> bool {
     name.starts_with('_')
 }
+
+/// The longest name of a variable that a command sets.
+pub const NAME_BYTES: usize = 64;
+
+/// Whether a name in a command is well-formed.
+pub fn is_valid_name(name: &str) -> bool {
+    (1..=NAME_BYTES).contains(&name.len())
+        && name
+            .chars()
+            .all(|letter| letter.is_alphanumeric() || "_-.()".contains(letter))
+}
+
+/// Whether only the carrier or the IVR may set a variable.
+pub fn is_reserved(name: &str) -> bool {
+    is_private(name) || name == "caller" || FROM_CARRIER.contains(&name)
+}
+
+/// Whether a value in a command is one line of permitted length.
+pub fn is_valid_value(value: &str) -> bool {
+    value.len() <= crate::limits::LOOK_UP_VALUE_BYTES && !value.contains(char::is_control)
+}

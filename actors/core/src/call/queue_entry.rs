@@ -133,6 +133,8 @@ named_enum! {
         Unstaffed = "no_agents",
         /// The caller pressed the key for it.
         Key = "key",
+        /// A command redirected the caller.
+        Redirect = "redirect",
     }
 }
 

@@ -43,7 +43,7 @@ pub enum Stage {
     Originating(Originating),
     /// An agent previews a campaign task.
     Preview(Preview),
-    /// A campaign's callee rings, without an agent.
+    /// The callee of a campaign or customer-first call rings, without an agent.
     Outdial(Outdial),
     /// Answering-machine detection listens to the callee.
     Detecting(MachineDetection),

@@ -55,6 +55,11 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("CampaignSpec.weight", 3),
     ("RecordsSpec.attempts_per_week", 3),
     ("CallRow.auto_dial", 3),
+    ("CallRow.caller_id", 3),
+    ("CallRow.customer_first", 3),
+    ("CallRow.dtmf", 3),
+    ("CallRow.redirected_to", 3),
+    ("Dial.options", 3),
     ("CallRow.hangup_prompt", 3),
     ("CallRow.paced_since", 3),
     ("CallRow.receivers", 3),
@@ -233,6 +238,10 @@ variants! {
     crate::call::hangup_prompt::HangupPrompt as HangupPrompt {
         3: Greeting RecordingNotice Announcement Advert Music Ringback Silence Ivr;
     }
+    crate::call::control::ControlError as ControlError {
+        3: NotExternal DoNotCall Barred Limited NoTrunk NotInternal Unavailable AlreadyThere
+           NotRedirectable NoDtmfLeg DtmfBacklog;
+    }
     crate::call::AckProof as AckProof { 1: Unneeded Awaited Doubted; }
     crate::call::ConfirmationTone as Confirmation { 1: Done Refused; }
     crate::call::DesiredLegState as Desired { 1: Alert Answer End; }
@@ -240,7 +249,7 @@ variants! {
         1: Answered Abandoned Busy NoAnswer Rejected Failed Overflowed CallbackTaken NodeLost;
         2: SelfService;
     }
-    crate::call::ExitCause as ExitCause { 1: MaxWait Full Unstaffed Key; }
+    crate::call::ExitCause as ExitCause { 1: MaxWait Full Unstaffed Key; 3: Redirect; }
     crate::call::LegRole as LegRole { 1: Caller Extension Agent Trunk Supervisor; }
     crate::call::ObservedLegState as Observed { 1: Fresh Answered Ended; }
     crate::call::GuestState as Stranger { 1: Silent Heard; }
@@ -482,7 +491,7 @@ variants! {
            Listen Join Record Answer Decline Hold AskForSecret Leave Outcome Note Offer Guide
            EndWrapUp Help HelpSeen Message;
         2: SetData Leg Connect;
-        3: StartWrapUp Distribute FollowMe;
+        3: Redirect SendDtmf StartWrapUp Distribute FollowMe;
     }
     crate::state::command::Command as Command {
         1: Tick NodeUp NodeDown SiteApply Register CallArrived CallObserved Act Crm Released Compare
@@ -515,7 +524,7 @@ variants! {
     crate::state::command::Rejection as Refusal {
         1: Unreadable Stale Forgotten NotFound OutOfOrder TooManyContacts Conflict Unauthorized
            NobodyDue CallersWait;
-        3: FollowMe DialHeld List NoBotDestination Quarantined;
+        3: FollowMe DialHeld List NoBotDestination CallControl Quarantined;
     }
     crate::state::command::Reply as Reply {
         1: Done Call CallRefused Registered Site Refused Customer Import More Token AdminRenewed

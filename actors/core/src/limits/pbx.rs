@@ -57,3 +57,15 @@ pub const DIRECTORY_LETTERS: usize = 3;
 /// How long a party waits on hold for a phone that lost its dialog in a failover, ms. A softphone needs up to 5 s to
 /// notice, and a desk phone may have to be picked up.
 pub const LEG_RECOVERY_MS: u64 = 15_000;
+
+/// The silence after a DTMF digit that is sent by command, ms.
+pub const DTMF_GAP_MS: u64 = 100;
+
+/// The length of a pause in such a sequence, ms.
+pub const DTMF_PAUSE_MS: u64 = 500;
+
+/// The DTMF that a call may have queued, ms; more is rejected.
+pub const DTMF_BACKLOG_MS: u64 = 60_000;
+
+/// A sequence stays in its call for this long after its end, in case the owner lags, ms.
+pub const DTMF_KEPT_MS: u64 = 5_000;

@@ -931,6 +931,9 @@ pub enum Rejection {
         "{0} is not an extension, queue or number of the site, nor in the bot step's `handover`"
     )]
     NoBotDestination(String),
+    /// A call cannot be originated, redirected or sent DTMF.
+    #[error("{0}")]
+    CallControl(crate::call::control::ControlError),
     /// Invalid Follow Me settings.
     #[error("{0}")]
     FollowMe(FollowMeError),

@@ -30,6 +30,7 @@ fn dial(world: &mut World, extension: &str, to: &str) -> Reply {
             plays: None,
             says: None,
             data: Default::default(),
+            options: Default::default(),
         },
     });
     world.run();

@@ -700,6 +700,7 @@ fn message_that_a_phone_could_not_play_is_new_again() {
             plays: Some(sound),
             says: None,
             data: Default::default(),
+            options: Default::default(),
         },
     });
     let Reply::Call { call, leg } = reply else {

@@ -570,6 +570,7 @@ fn play(world: &mut World, step: &Step) {
                     plays: None,
                     says: None,
                     data: Default::default(),
+                    options: Default::default(),
                 },
             });
             if let Reply::Call { call, .. } = reply {

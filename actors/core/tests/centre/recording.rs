@@ -436,6 +436,7 @@ fn a_recording_is_played_at_a_phone_and_keys_skip() {
             plays: Some(plays),
             says: None,
             data: Default::default(),
+            options: Default::default(),
         },
     };
     let mut others = kept(&world).remove(0);

@@ -137,6 +137,7 @@ fn a_text_is_spoken_at_a_phone_and_the_call_ends() {
             plays: None,
             says: Some(text.clone()),
             data: Default::default(),
+            options: Default::default(),
         },
     });
     let Reply::Call { call, leg } = reply else {

@@ -21,6 +21,7 @@ fn calls(world: &mut World, to: &str) -> CallId {
             plays: None,
             says: None,
             data: Default::default(),
+            options: Default::default(),
         },
     });
     let Reply::Call { call, .. } = reply else {

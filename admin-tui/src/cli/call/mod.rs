@@ -38,6 +38,32 @@ pub enum CallVerb {
         /// Request auto-answer on the extension's phones
         #[arg(long)]
         auto_answer: bool,
+        /// Present this number of the site as the caller ID
+        #[arg(long, value_name = "NUMBER")]
+        caller_id: Option<String>,
+        /// Call the external number first; FROM may then be the number of a queue or IVR
+        #[arg(long)]
+        customer_first: bool,
+    },
+    /// Send a queued, ringing, IVR or bot call to another destination
+    Redirect {
+        /// Call ID
+        id: String,
+        /// Extension, number of the site or queue:NAME
+        to: String,
+    },
+    /// Send DTMF to the remote party
+    Dtmf {
+        /// Call ID
+        id: String,
+        /// 0-9, *, #, A-D, and w for a pause of 500 ms
+        digits: String,
+        /// Send to this leg instead
+        #[arg(long, value_name = "ID")]
+        leg: Option<String>,
+        /// Handle the digits as if that party had pressed them, for an IVR or bot
+        #[arg(long)]
+        receive: bool,
     },
     /// Hang up a call
     Hangup {
@@ -213,12 +239,17 @@ pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
             from,
             to,
             auto_answer,
+            caller_id,
+            customer_first,
         } => {
             let outcome = session.send(Action::CallDial {
                 extension: from,
                 to,
                 auto_answer,
                 data: Default::default(),
+                caller_id,
+                customer_first,
+                timeout_ms: None,
             })?;
             match outcome.get("call").and_then(Value::as_str) {
                 Some(call) if session.output == Output::Table => {
@@ -227,6 +258,19 @@ pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
                 _ => session.outcome(&outcome),
             }
         }
+        CallVerb::Redirect { id, to } => session.act(Action::CallRedirect { call: id, to }),
+        CallVerb::Dtmf {
+            id,
+            digits,
+            leg,
+            receive,
+        } => session.act(Action::CallDtmf {
+            call: id,
+            digits,
+            leg,
+            duration_ms: None,
+            receive,
+        }),
         CallVerb::Hangup { id } => session.act(Action::CallHangup { call: id }),
         CallVerb::Transfer {
             id,

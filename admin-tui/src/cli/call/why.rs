@@ -84,6 +84,7 @@ fn of_ended(record: &Value) -> String {
             Some("full") => "because it was full",
             Some("no_agents") => "because it was unstaffed",
             Some("key") => "by pressing the exit key",
+            Some("redirect") => "on a redirect",
             _ => "under an overflow rule",
         };
         format!(

@@ -144,6 +144,9 @@ fn acts_on_things() -> Vec<(&'static str, Action, Option<Action>)> {
         to: own(to),
         auto_answer: false,
         data: Default::default(),
+        caller_id: None,
+        customer_first: false,
+        timeout_ms: None,
     };
     vec![
         ("9b", take, Some(cancel("call_9"))),

@@ -279,6 +279,9 @@ fn changes() -> Vec<(&'static str, WriteRequest, Option<WriteRequest>)> {
         to: "+861062345761".to_owned(),
         auto_answer: false,
         data: Default::default(),
+        caller_id: None,
+        customer_first: false,
+        timeout_ms: None,
     });
     let listed = |why: Value| {
         let mut wish = json!({ "campaign": "check", "customer": "c1" });

@@ -45,7 +45,7 @@ contact_table! {
         /// Why no agent was rung at once: `all_busy`, `no_agents`, `skills` or `preferred_agent`. Known only for a
         /// call's last visit.
         wait_reason: Text = cdr.hindrance.as_ref().filter(|_| visit.is_last).map(wait_reason),
-        /// Why it overflowed: `max_wait`, `full`, `no_agents`, or `key` for the exit key.
+        /// Why it overflowed: `max_wait`, `full`, `no_agents`, `redirect`, or `key` for the exit key.
         overflow_reason: Text = visit.exit(cdr).map(|exit| exit.cause.as_str()),
         /// For an abandon, `calls.hangup_prompt`.
         hangup_prompt: Text = cdr.hangup_prompt.as_ref().filter(|_| visit.tally.abandoned > 0).map(ToString::to_string),

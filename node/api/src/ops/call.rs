@@ -13,6 +13,54 @@ operations! {
     /// Returns a live call.
     call_show(id): GET "/v1/calls/{id}" -> Call,
         "call show" [Queues, Queues, Own], Standard, errors [404];
+    /// Originates a call.
+    call_create(): POST "/v1/calls" body(NewCall) -> CallResult,
+        "call dial" [Queues, No, Own], Standard + Essential + Portal, errors [400, 404, 409, 503], ui [Hidden];
+    /// Answers a ringing phone, using auto-answer.
+    call_answer(id): POST "/v1/calls/{id}/answer" -> CallResult,
+        "call answer" [No, No, Own], Standard + Essential, errors [404, 409, 503], ui [Hidden];
+    /// Declines a ringing call.
+    call_decline(id): POST "/v1/calls/{id}/decline" -> CallResult,
+        "call decline" [No, No, Own], Standard + Essential, errors [404, 409, 503], ui [Hidden];
+    /// Hangs up a call. An agent token disconnects only the agent.
+    call_hangup(id): POST "/v1/calls/{id}/hangup" -> CallResult,
+        "call hangup" [Queues, No, Own], Standard + Essential, errors [404, 409, 503], ui [Hidden];
+    /// Puts a call on hold.
+    call_hold(id): POST "/v1/calls/{id}/hold" -> CallResult,
+        "call hold" [Queues, No, Own], Standard + Essential, errors [404, 409, 503], ui [Hidden];
+    /// Resumes a held call.
+    call_resume(id): POST "/v1/calls/{id}/resume" -> CallResult,
+        "call resume" [Queues, No, Own], Standard + Essential, errors [404, 409, 503], ui [Hidden];
+    /// Starts a blind or attended transfer.
+    call_transfer(id): POST "/v1/calls/{id}/transfer" body(CallTransferRequest) -> CallResult,
+        "call transfer" [Queues, No, Own], Standard + Essential + Portal, errors [400, 404, 409, 503], ui [Hidden];
+    /// Completes an attended transfer.
+    call_complete(id): POST "/v1/calls/{id}/transfer/complete" -> CallResult,
+        "call complete" [Queues, No, Own], Standard + Essential + Portal, errors [404, 409, 503], ui [Hidden];
+    /// Cancels an attended transfer, and returns to the held party.
+    call_reconnect(id): POST "/v1/calls/{id}/transfer/cancel" -> CallResult,
+        "call reconnect" [Queues, No, Own], Standard + Essential + Portal, errors [404, 409, 503], ui [Hidden];
+    /// Sends a queued, ringing, IVR or bot call to another destination.
+    call_redirect(id): POST "/v1/calls/{id}/redirect" body(CallRedirectRequest) -> CallResult,
+        "call redirect" [Queues, No, No], Standard + Essential, errors [400, 404, 409, 503], ui [Hidden];
+    /// Adds a party to a call.
+    call_conference(id): POST "/v1/calls/{id}/conference" body(CallConferenceRequest) -> CallResult,
+        "call join" [Queues, No, Own], Standard + Essential, errors [400, 404, 409, 503], ui [Hidden];
+    /// Parks a call.
+    call_park(id): POST "/v1/calls/{id}/park" body(CallParkRequest) -> CallResult,
+        "call park" [Queues, No, Own], Standard + Essential, errors [400, 404, 409, 503], ui [Hidden];
+    /// Sends DTMF.
+    call_dtmf(id): POST "/v1/calls/{id}/dtmf" body(CallDtmfRequest) -> CallResult,
+        "call dtmf" [Queues, No, Own], Standard + Essential, errors [400, 404, 409, 503], ui [Hidden];
+    /// Sets call data.
+    call_data(id): POST "/v1/calls/{id}/data" body(CallDataRequest) -> CallResult,
+        "call data" [Queues, No, Own], Standard + Essential, errors [400, 404, 409, 503], ui [Hidden];
+    /// Starts, resumes or pauses call recording.
+    call_record(id): POST "/v1/calls/{id}/record" body(CallRecordRequest) -> CallResult,
+        "call record, pause, resume" [Queues, No, Own], Standard + Essential, errors [400, 404, 409, 503], ui [Hidden];
+    /// Rings a supervisor's phone to listen, whisper or barge.
+    call_monitor(id): POST "/v1/calls/{id}/monitor" body(CallMonitorRequest) -> CallResult,
+        "call listen" [Queues, No, No], Standard + Essential, errors [400, 404, 409, 503], ui [Hidden];
     /// Explains the ACD routing decisions for a call or conversation, oldest first.
     call_why(id): GET "/v1/calls/{id}/why" -> [Explanation],
         "why" [Queues, Queues, No], Standard, errors [404],

@@ -44,6 +44,8 @@ pub static COMMANDS: &[Operation] = &[
     action("call record, pause, resume", "call_record", [Queues, No, Own]),
     action("call secret", "call_secret", [Queues, No, Own]),
     action("call park", "call_park", [Queues, No, Own]),
+    action("call redirect", "call_redirect", [Queues, No, No]),
+    action("call dtmf", "call_dtmf", [Queues, No, Own]),
     action("call prioritize", "call_prioritize", [Queues, No, No]),
     action("call distribute", "call_distribute", [Queues, No, No]),
     action("call prefer", "call_prefer", [Queues, No, No]),

@@ -48,6 +48,9 @@ impl Manager {
             to: to.to_owned(),
             auto_answer,
             data,
+            caller_id: None,
+            customer_first: false,
+            timeout_ms: None,
         };
         let call = self
             .session

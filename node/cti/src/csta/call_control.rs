@@ -85,6 +85,9 @@ impl Services {
             to: required(request, "calledDirectoryNumber")?.to_owned(),
             auto_answer,
             data,
+            caller_id: None,
+            customer_first: false,
+            timeout_ms: None,
         };
         let call = self.session.command(dial).await?.call.unwrap_or_default();
         Ok(connection_id("callingDevice", &call, device))

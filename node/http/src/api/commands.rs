@@ -37,6 +37,15 @@ pub async fn command(
             "use 1 to 128 characters",
         ));
     }
+    execute(reader, id, action).await
+}
+
+/// Authorises, validates and commits an action.
+pub(super) async fn execute(
+    reader: Reader,
+    id: String,
+    action: api::Action,
+) -> Result<Json<api::CommandOutcome>, ApiError> {
     reader.permit_command(&action)?;
     reader.count_command(&action)?;
     super::call::data::validate(&reader, &action)?;
@@ -51,9 +60,21 @@ pub async fn command(
         to,
         auto_answer,
         data,
+        caller_id,
+        customer_first,
+        timeout_ms,
     } = action
     {
-        return dial::dial(&reader, (id, tenant), (extension, to), auto_answer, data).await;
+        let request = api::NewCall {
+            from: extension,
+            to,
+            auto_answer,
+            data,
+            caller_id,
+            customer_first,
+            timeout_ms,
+        };
+        return dial::dial(&reader, (id, tenant), request).await;
     }
     if session::is_call_annotation(&action) {
         session::annotate_call(&reader, (id.clone(), tenant), action).await?;
@@ -70,6 +91,7 @@ pub async fn command(
         return Ok(answer);
     }
     reader.permit_leg(&action)?;
+    reader.permit_call_control(&action)?;
     permit_consult_action(&reader, &action)?;
     permit_callback(&reader, &action)?;
     let later = begins_later(&reader, &action);
@@ -178,6 +200,27 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
             call: parse_call_id(call)?,
             consult: parse_call_id(consult)?,
             by: Extension::from(extension),
+        },
+        api::Action::CallRedirect { call, to } => Action::Redirect {
+            call: parse_call_id(call)?,
+            to,
+        },
+        api::Action::CallDtmf {
+            call,
+            digits,
+            leg,
+            duration_ms,
+            receive,
+        } => Action::SendDtmf {
+            call: parse_call_id(call)?,
+            leg: leg
+                .map(|leg| {
+                    leg.parse()
+                        .map_err(|_| ApiError::not_found(format!("leg {leg}")))
+                })
+                .transpose()?,
+            sequence: super::call::dtmf::sequence(digits, duration_ms, receive)?,
+            agent: session::own_agent(),
         },
         api::Action::CallComplete { call } => Action::Complete {
             call: parse_call_id(call)?,

@@ -6,6 +6,7 @@
 mod acd;
 pub mod addressing;
 mod call;
+mod call_control;
 mod chat;
 mod conversation;
 mod crm;

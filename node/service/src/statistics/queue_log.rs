@@ -409,7 +409,7 @@ fn overflow(cdr: &CdrRow, queue: &QueueName, at: TimeMs) -> &'static str {
         .iter()
         .find(|exit| exit.at == at && exit.queue == *queue);
     match exit.map(|exit| exit.cause) {
-        Some(ExitCause::Key) => "EXITWITHKEY|",
+        Some(ExitCause::Key | ExitCause::Redirect) => "EXITWITHKEY|",
         Some(ExitCause::Unstaffed) => "EXITEMPTY",
         Some(ExitCause::MaxWait | ExitCause::Full) | None => "EXITWITHTIMEOUT",
     }

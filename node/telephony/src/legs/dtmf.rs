@@ -199,12 +199,39 @@ pub fn on_info_dtmf(shared: &Shared, leg: LegId, press: DtmfPress) {
     take(shared, leg, one);
 }
 
-/// Passes a press to the call, whose actor says for whom it is.
-fn take(shared: &Shared, leg: LegId, one: Waiting) {
-    let digit = one.press.digit;
-    if !counts(shared, leg, digit, one.came) {
-        return;
+/// Sends a digit of a command to a far end.
+pub(super) fn send(shared: &Shared, leg: LegId, digit: DtmfDigit, ms: u32) {
+    if !generated(digit, ms).is_some_and(|one| pass(shared, leg, one)) {
+        debug!(%leg, "cannot send DTMF digit");
     }
+}
+
+/// Handles a digit of a command as the far end's own.
+pub(super) fn inject(shared: &Shared, leg: LegId, digit: DtmfDigit, ms: u32) {
+    if let Some(one) = generated(digit, ms) {
+        report(shared, leg, one);
+    }
+}
+
+/// Like one in an INFO, such a digit is not in the audio.
+fn generated(digit: DtmfDigit, ms: u32) -> Option<Waiting> {
+    let digit = Digit::from_char(digit.as_char())?;
+    Some(Waiting {
+        press: DtmfPress { digit, ms },
+        came: TrunkDtmfMode::Info,
+        is_held: true,
+    })
+}
+
+fn take(shared: &Shared, leg: LegId, one: Waiting) {
+    if counts(shared, leg, one.press.digit, one.came) {
+        report(shared, leg, one);
+    }
+}
+
+/// Passes a press to the call, whose actor says for whom it is.
+fn report(shared: &Shared, leg: LegId, one: Waiting) {
+    let digit = one.press.digit;
     let wait = |entry: &mut LegEntry| entry.keys_sent.wait(one);
     if let Some(oldest) = shared.legs.with_entry(leg, wait).flatten() {
         pass_on(shared, leg, oldest);

@@ -24,6 +24,7 @@ impl State {
             && cdr.cause != Cause::UNHEARD
             && call.callback.is_none()
             && !call.is_unattended()
+            && !call.is_customer_first()
         {
             self.gave_up(call, cdr);
         }

@@ -73,6 +73,7 @@ impl State {
             self.dequeue_call(id, Disposition::Answered);
         }
         self.supersede_callback(id);
+        self.emit_party_event("call.answered", id, leg);
         self.bridge(id, leg);
         self.add_receiver(id, leg);
         Some(())

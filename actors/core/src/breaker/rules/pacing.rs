@@ -69,7 +69,9 @@ impl State {
             Some(rate),
             self.meta.now,
         );
-        slot.filter(|_| call.auto_dialling().is_some() || call.can_wait_for_slot())
+        slot.filter(|_| {
+            call.auto_dialling().is_some() || call.can_wait_for_slot() || call.is_ringing_customer()
+        })
     }
 
     /// Lets a call wait for a slot, ahead of new automatic calls. False if it cannot wait.

@@ -333,6 +333,20 @@ impl State {
             Action::Connect { call, consult, by } => {
                 self.connect_by_command(tenant, (call, consult), &by)
             }
+            Action::Redirect { call, to } => {
+                let (row, _) = self.call_and_agent(tenant, call, None)?;
+                if self.passes_on(row, None).is_some() || row.bot_session().is_some() {
+                    return self.transfer(tenant, call, (to, TransferMode::Nobody), None);
+                }
+                self.redirect_call(call, &to)
+                    .map_err(Rejection::CallControl)
+            }
+            Action::SendDtmf {
+                call,
+                leg,
+                sequence,
+                agent,
+            } => self.queue_dtmf(tenant, (call, leg), sequence, agent.as_ref()),
             Action::Complete { call } => self.complete_transfer(tenant, call),
             Action::Reconnect { call } => self.reconnect_by_command(tenant, call),
             Action::Join { call, to, by } => {

@@ -41,6 +41,7 @@ impl State {
             row.answered_at = Some(now);
             let row = row.clone();
             self.arm_duration(id, leg);
+            self.emit_party_event("call.answered", id, leg);
             stage.handler().on_answer(self, id, &row);
         } else {
             self.mark_ending(id, leg, Cause::BUSY);

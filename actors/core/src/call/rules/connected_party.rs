@@ -298,8 +298,12 @@ impl State {
         let callback = campaign
             .filter(|_| is_bare && self.has_level(3))
             .and_then(|spec| site?.campaign_callback_number(spec).cloned());
+        let chosen = call
+            .caller_id
+            .filter(|_| forwarder.is_none())
+            .map(|number| number.to_string());
         PresentedCallerId {
-            number: of_campaign.or(callback).unwrap_or(normal),
+            number: chosen.or(of_campaign).or(callback).unwrap_or(normal),
             // Names stay in the house.
             display: String::new(),
             hidden,

@@ -414,6 +414,7 @@ impl State {
         let Some(stage) = self.stage_of(id, leg_id).filter(|_| !leg.late) else {
             return;
         };
+        self.emit_party_event("call.answered", id, leg_id);
         match leg.role {
             LegRole::Caller => stage.handler().on_caller_answered(self, id),
             LegRole::Supervisor(_) => self.monitor_answered(id, &leg),

@@ -13,5 +13,8 @@ mod leg_recovery;
 pub(crate) mod legs;
 pub(crate) mod lifecycle;
 pub(crate) mod parties;
+mod party_events;
+mod redirect;
 pub(crate) mod segments;
+mod send_dtmf;
 mod set_data;

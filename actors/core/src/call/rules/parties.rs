@@ -31,7 +31,12 @@ impl State {
                     .map(|task| task.number);
                 let party = over(number, trunk.clone());
                 Caller {
-                    e164: party.e164.or(listed),
+                    e164: party.e164.or(listed).or_else(|| {
+                        call.customer_first
+                            .as_ref()?
+                            .number
+                            .filter(|_| call.is_customer_leg(leg))
+                    }),
                     ..party
                 }
             }

@@ -1,6 +1,8 @@
 //! After each command, the calls that it changed note what goes on in them now.
 
-use crate::ids::CallId;
+use crate::call::CallRow;
+use crate::call::segment::{Segment, SegmentKind};
+use crate::ids::{CallId, LegId};
 use crate::state::State;
 
 impl State {
@@ -11,8 +13,31 @@ impl State {
         let Some(segments) = call.and_then(|call| call.updated_segments(now)) else {
             return;
         };
+        for leg in call
+            .map(|call| newly_ringing(call, &segments))
+            .unwrap_or_default()
+        {
+            self.emit_party_event("call.ringing", id, leg);
+        }
         if let Some(call) = self.calls.get_mut_quietly(&id) {
             call.segments = segments;
         }
     }
+}
+
+/// One leg of each party that rings in `updated`, and did not before.
+fn newly_ringing(call: &CallRow, updated: &[Segment]) -> Vec<LegId> {
+    let is_ringing = |one: &Segment| one.kind == SegmentKind::Ring && one.to.is_none();
+    updated
+        .iter()
+        .filter(|new| {
+            is_ringing(new)
+                && !call
+                    .segments
+                    .iter()
+                    .any(|old| is_ringing(old) && old.party == new.party)
+        })
+        .filter_map(|new| call.legs.iter().rfind(|leg| leg.role == new.party))
+        .map(|leg| leg.id)
+        .collect()
 }

@@ -122,7 +122,11 @@ impl StageHandler for Ringing {
 
     fn on_answer(&self, state: &mut State, call: CallId, leg: &LegRow) {
         match leg.role {
-            LegRole::Extension(_) | LegRole::Trunk(..) => state.connect_answered_leg(call, leg.id),
+            LegRole::Extension(_) | LegRole::Trunk(..) => {
+                if state.connect_originator(call, leg.id).is_none() {
+                    state.connect_answered_leg(call, leg.id);
+                }
+            }
             LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => {
                 state.mark_ending(call, leg.id, Cause::ELSEWHERE);
             }

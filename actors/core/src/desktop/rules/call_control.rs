@@ -251,6 +251,9 @@ impl State {
         agent: &AgentId,
     ) -> Result<(), Rejection> {
         let (call, row) = self.call_and_agent(tenant, id, Some(agent))?;
+        if call.is_ringing_customer() && call.placed_by.as_ref() == Some(agent) {
+            return self.hang_up(tenant, id);
+        }
         let own = row.and_then(|row| self.live_agent_leg(call, row));
         let own =
             own.ok_or_else(|| Rejection::Conflict(format!("agent {agent} is not in {id}")))?;

@@ -129,7 +129,7 @@ impl State {
 }
 
 /// The extension, queue or number's target that `to` names. A bot has no extension whose rights allow other calls.
-fn internal_target(site: &Site, to: &str) -> Option<Target> {
+pub(crate) fn internal_target(site: &Site, to: &str) -> Option<Target> {
     let extension = Extension::from(to.strip_prefix("extension:").unwrap_or(to));
     if site.extensions.contains_key(&extension) {
         return Some(Target::Extension(extension));

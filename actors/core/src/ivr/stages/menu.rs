@@ -140,7 +140,12 @@ impl CallRow {
     pub(crate) fn consecutive_overflows(&self) -> usize {
         let chosen = self.menus.iter().rev().find(|visit| visit.has_input());
         let since = chosen.and_then(|visit| visit.to).unwrap_or_default();
-        self.exits.iter().filter(|exit| exit.at >= since).count()
+        let since_redirect = self
+            .exits
+            .iter()
+            .rev()
+            .take_while(|exit| exit.cause != crate::call::ExitCause::Redirect);
+        since_redirect.filter(|exit| exit.at >= since).count()
     }
 
     /// The caller hears a prompt of a menu, flow or mailbox, or has left (`None`). True if the caller has

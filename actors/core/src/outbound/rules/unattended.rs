@@ -13,15 +13,18 @@ use crate::state::command::CallArrived;
 use crate::state::{Deadline, State};
 
 impl CallRow {
-    /// True for a campaign call in which no agent is the caller.
+    /// True for a campaign or customer-first call in which no agent is the caller.
     pub fn is_unattended(&self) -> bool {
-        self.task.is_some() && self.from.extension.is_none()
+        (self.task.is_some() || self.is_customer_first()) && self.from.extension.is_none()
     }
 
-    /// The callee of such a call, once answered.
+    /// The callee of such a call, once answered; also a customer who waits for the originating extension.
     pub fn callee(&self) -> Option<&LegRow> {
-        self.caller()
-            .filter(|leg| self.is_unattended() && leg.answered_at.is_some() && !leg.late)
+        self.caller().filter(|leg| {
+            (self.is_unattended() || self.is_customer_leg(leg))
+                && leg.answered_at.is_some()
+                && !leg.late
+        })
     }
 }
 

@@ -1,9 +1,9 @@
-//! A campaign's callee rings, without an agent.
+//! The callee of a campaign or customer-first call rings, without an agent.
 
 use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stage::{Outdial, Stage};
 use crate::call::stages::StageHandler;
-use crate::call::{CallRow, Cause, DesiredLegState, Disposition, LegRow};
+use crate::call::{CallRow, Caller, Cause, DesiredLegState, Disposition, LegRow};
 use crate::call_state::CallState;
 use crate::ids::{CallId, LegId};
 use crate::state::State;
@@ -69,6 +69,17 @@ impl State {
                 DesiredLegState::End(Cause::ELSEWHERE)
             };
         }
-        self.screen_callee(id);
+        if !call.is_customer_first() {
+            self.screen_callee(id);
+            return;
+        }
+        let (tenant, second) = (
+            call.tenant.clone(),
+            Caller::from_extension(call.from.number.as_str().into()),
+        );
+        let destination = self.route_dialled(&tenant, &second, &second.number);
+        if let Some(ending) = self.route_answered_customer((id, callee), destination) {
+            self.fail_call(id, ending);
+        }
     }
 }

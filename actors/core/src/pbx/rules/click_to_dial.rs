@@ -11,7 +11,6 @@ use crate::call::stage::Stage;
 use crate::call::{CallRow, Caller, Cause, Disposition, LegRole};
 use crate::encoding::decode_row;
 use crate::ids::{CallId, Extension, HoursName, LegId, RecordingId, TenantId};
-use crate::limits;
 use crate::number::E164;
 use crate::operations::event::Value;
 use crate::pbx::dial_plan::{Destination, FeatureCode, route};
@@ -30,7 +29,15 @@ impl State {
         tenant: TenantId,
         wish: Dial,
     ) -> Reply {
-        let begun = self.begin_dial(rows, tenant, wish, self.pick_anchor());
+        let begun = if wish.options.customer_first {
+            let from = Caller::from_extension(wish.extension.clone());
+            let routes = [wish.to.as_str(), wish.extension.as_str()]
+                .map(|number| self.route_dialled(&tenant, &from, number));
+            self.dial_customer_first(rows, tenant, &wish, &routes)
+                .map_err(Rejection::CallControl)
+        } else {
+            self.begin_dial(rows, tenant, wish, self.pick_anchor())
+        };
         let (outcome, call, error) = match &begun {
             Ok((call, _)) => ("done", Some(call.to_string()), None),
             Err(refusal) => ("refused", None, Some(refusal.to_string())),
@@ -107,7 +114,8 @@ impl State {
         let party = self.match_customer(rows, &arrived);
         let mut call = self.new_call(arrived);
         let id = call.id;
-        let until = self.meta.now.plus(limits::EXTENSION_RING_MS);
+        let until = self.meta.now.plus(wish.options.ring_ms());
+        call.caller_id = wish.options.caller_id;
         call.stage = Stage::originating(until, wish);
         // The caller's leg follows with the answer.
         call.legs.clear();

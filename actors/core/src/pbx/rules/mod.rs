@@ -4,6 +4,7 @@ pub(crate) mod blf;
 pub(crate) mod blocklist;
 pub(crate) mod business_hours;
 pub(crate) mod click_to_dial;
+mod customer_first;
 pub(crate) mod external_legs;
 pub(crate) mod follow_me;
 pub mod forward;

@@ -119,6 +119,7 @@ impl State {
             return false;
         };
         // As if a phone of the dialled party had answered.
+        self.emit_party_event("call.answered", other, leg.id);
         self.connect_answered_leg(other, leg.id);
         true
     }

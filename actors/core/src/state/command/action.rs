@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::acd::monitoring::MonitorMode;
+use crate::call::control::{DialOptions, DtmfSequence};
 use crate::call::data::Variables;
 use crate::crm::OfferResult;
 use crate::ids::{
@@ -342,12 +343,30 @@ pub enum Action {
         /// The change.
         change: FollowMeChange,
     },
+    /// Sends a caller to another destination.
+    Redirect {
+        /// The call.
+        call: CallId,
+        /// The destination.
+        to: String,
+    },
+    /// Sends DTMF.
+    SendDtmf {
+        /// The call.
+        call: CallId,
+        /// The leg; `None` = the remote party's.
+        leg: Option<LegId>,
+        /// The digits.
+        sequence: DtmfSequence,
+        /// The agent who must be talking with that party, if an agent gave the command.
+        agent: Option<AgentId>,
+    },
 }
 
 /// A call that is to begin for an extension.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dial {
-    /// The extension that is to call: its phones ring first.
+    /// The extension that is to call. For a customer-first call, it may be a number of the site.
     pub extension: Extension,
     /// The number to be called, as the extension would dial it.
     pub to: String,
@@ -364,6 +383,9 @@ pub struct Dial {
     /// The initial call data.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub data: Variables,
+    /// Caller ID, order and timeout.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub options: DialOptions,
 }
 
 impl Dial {
@@ -377,6 +399,7 @@ impl Dial {
             plays: None,
             says: None,
             data: Default::default(),
+            options: DialOptions::default(),
         }
     }
 }

@@ -1,12 +1,10 @@
 //! Validates the call data in commands.
 
 use strowger_api::Action;
-use strowger_core::call::data::{FROM_CARRIER, is_private};
+use strowger_core::call::data::{NAME_BYTES, is_reserved, is_valid_name, is_valid_value};
 use strowger_core::limits::{CALL_VARIABLES, LOOK_UP_VALUE_BYTES};
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
-
-const NAME_BYTES: usize = 64;
 
 pub(crate) fn validate(reader: &Reader, action: &Action) -> Result<(), ApiError> {
     let data = match action {
@@ -22,24 +20,24 @@ pub(crate) fn validate(reader: &Reader, action: &Action) -> Result<(), ApiError>
         ));
     }
     for (name, value) in data {
-        let is_valid = (1..=NAME_BYTES).contains(&name.len())
-            && name
-                .chars()
-                .all(|letter| letter.is_alphanumeric() || "_-.()".contains(letter));
-        if !is_valid {
+        if !is_valid_name(name) {
             let next = format!("use up to {NAME_BYTES} bytes of letters, digits and _-.()");
             return Err(ApiError::bad_request(
                 format!("invalid variable name {name:?}"),
                 &next,
             ));
         }
-        if is_private(name) || name == "caller" || FROM_CARRIER.contains(&name.as_str()) {
+        // AMI clients track channels by these ids, so only the originating command sets them.
+        let is_fixed = name.starts_with("CHANNEL(")
+            && name.ends_with("uniqueid)")
+            && matches!(action, Action::CallData { .. });
+        if is_reserved(name) || is_fixed {
             return Err(ApiError::bad_request(
                 format!("the variable name {name} is reserved"),
                 "use another name",
             ));
         }
-        if value.len() > LOOK_UP_VALUE_BYTES || value.contains(char::is_control) {
+        if !is_valid_value(value) {
             let next = format!("use one line of up to {LOOK_UP_VALUE_BYTES} bytes");
             return Err(ApiError::bad_request(
                 format!("invalid value of variable {name}"),

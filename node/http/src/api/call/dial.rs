@@ -1,8 +1,7 @@
 //! Calls that begin by command.
 
 use axum::Json;
-use strowger_api::CommandOutcome;
-use strowger_core::call::data::Variables;
+use strowger_api::{CommandOutcome, NewCall};
 use strowger_core::call::{Caller, Cause};
 use strowger_core::ids::{Extension, TenantId};
 use strowger_core::pbx::dial_plan::{Destination, route};
@@ -47,10 +46,16 @@ pub(crate) async fn originate_playback(
 pub async fn dial(
     reader: &Reader,
     (id, tenant): (String, TenantId),
-    (extension, to): (String, String),
-    auto_answer: bool,
-    data: Variables,
+    request: NewCall,
 ) -> Result<Json<CommandOutcome>, ApiError> {
+    let options = reader.dial_options(&request)?;
+    let NewCall {
+        from: extension,
+        to,
+        auto_answer,
+        data,
+        ..
+    } = request;
     if auto_answer && !may_open(reader, &extension) {
         let what = format!(
             "token {} may not auto-answer another user's phone",
@@ -77,6 +82,7 @@ pub async fn dial(
         plays: None,
         says: None,
         data,
+        options,
     };
     let command = Command::Dial {
         id: id.clone(),

@@ -33,7 +33,9 @@ pub(crate) async fn normalise_transfer(
     reader: &Reader,
     mut action: api::Action,
 ) -> Result<api::Action, ApiError> {
+    let mut nobody = None;
     let (to, by) = match &mut action {
+        api::Action::CallRedirect { to, .. } => (Some(to), &mut nobody),
         api::Action::CallTransfer { to, by, .. } => (Some(to), by),
         api::Action::CallPark { by, .. } => (None, by),
         api::Action::CallJoin { to, by, .. } => (to.as_mut(), by),

@@ -161,9 +161,15 @@ pub(crate) async fn call_lead(
     let begun = dial::dial(
         reader,
         (id, tenant),
-        (station, number.to_string()),
-        true,
-        Default::default(),
+        api::NewCall {
+            from: station,
+            to: number.to_string(),
+            auto_answer: true,
+            data: BTreeMap::new(),
+            caller_id: None,
+            customer_first: false,
+            timeout_ms: None,
+        },
     )
     .await?;
     Ok(begun.0.call.and_then(|call| call.parse().ok()))

@@ -52,11 +52,13 @@ const CLOSE_REVOKED: u16 = 4001;
 const CATCH_UP: Duration = Duration::from_secs(3);
 
 /// The events of every queued call. A coalescing stream sends one of each type per batch.
-const ROUTINE: [&str; 5] = [
+const ROUTINE: [&str; 7] = [
     "agent.state",
     "call.arrived",
     "call.queued",
     "call.offered",
+    "call.ringing",
+    "call.answered",
     "call.bridged",
 ];
 /// A coalescing stream reads this often under sustained load.

@@ -333,6 +333,7 @@ impl CallSummariser<'_> {
         let left = row.exits.last().map(|exit| {
             let why = match exit.cause {
                 ExitCause::Key => "by pressing the exit key",
+                ExitCause::Redirect => "on a redirect",
                 _ => "on overflow",
             };
             let wait = format_duration(exit.waited_ms);

@@ -1,0 +1,69 @@
+//! Plays the DTMF that commands have queued in the row. Digits are paced here, because SIP INFO has no timing of its own.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use ractor::ActorRef;
+use strowger_core::call::CallRow;
+use strowger_core::ids::LegId;
+use strowger_core::ivr::speech::DtmfDigit;
+use tokio::time::Instant;
+
+use super::{CallMessage, CallState};
+
+#[derive(Default)]
+pub(super) struct DtmfSender {
+    /// The last sequence taken from the row.
+    serial: u64,
+    pending: VecDeque<Step>,
+    busy_until: Option<Instant>,
+}
+
+struct Step {
+    leg: LegId,
+    /// `None` for a pause.
+    digit: Option<DtmfDigit>,
+    duration_ms: u32,
+    is_received: bool,
+    interval: Duration,
+}
+
+impl CallState {
+    /// Sends the next digit if it is due.
+    pub(super) fn send_queued_dtmf(&mut self, row: &CallRow, myself: &ActorRef<CallMessage>) {
+        let sender = &mut self.dtmf_sender;
+        for queued in &row.dtmf {
+            if queued.serial > sender.serial && queued.epoch == row.epoch {
+                sender.serial = queued.serial;
+                sender
+                    .pending
+                    .extend(queued.sequence.steps().map(|(digit, ms)| Step {
+                        leg: queued.leg,
+                        digit: DtmfDigit::parse(digit),
+                        duration_ms: queued.sequence.duration_ms,
+                        is_received: queued.sequence.is_received,
+                        interval: Duration::from_millis(ms),
+                    }));
+            }
+        }
+        if sender
+            .busy_until
+            .is_some_and(|until| Instant::now() < until)
+        {
+            return;
+        }
+        let Some(step) = sender.pending.pop_front() else {
+            return;
+        };
+        sender.busy_until = Some(Instant::now() + step.interval);
+        myself.send_after(step.interval, || CallMessage::Look);
+        let is_open =
+            row.secure_dtmf_requester().is_none() && self.observed.legs.contains_key(&step.leg);
+        let legs = &self.context.legs;
+        match step.digit.filter(|_| is_open) {
+            Some(digit) if step.is_received => legs.inject_dtmf(step.leg, digit, step.duration_ms),
+            Some(digit) => legs.send_dtmf(step.leg, digit, step.duration_ms),
+            None => {}
+        }
+    }
+}
