@@ -36,6 +36,8 @@ pub const CSTA_SESSION_MAX_S: u64 = 7_200;
 pub const CSTA_MONITORS: usize = 10_000;
 /// Each monitor of a device gets its own copy of every event.
 pub const CSTA_MONITORS_PER_DEVICE: usize = 4;
+/// How often the node's status is checked for a session that has sent `SystemRegister`.
+pub const CSTA_STATUS_INTERVAL: Duration = Duration::from_millis(500);
 /// Larger call data is replaced by a marker, so that its event fits into a frame.
 pub const CSTA_CALL_DATA_BYTES: usize = 48 * 1_024;
 

@@ -1,6 +1,7 @@
 //! CSTA from outside: sessions, call control with phones, agents, access control and failover.
 
 mod client;
+mod registrations;
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -139,7 +139,7 @@ fn step() -> impl Strategy<Value = Step> {
         10 => any::<u8>().prop_map(|call| Step::Answer { call }),
         2 => (any::<u8>(), any::<bool>()).prop_map(|(call, fails)| Step::Decline { call, fails }),
         10 => any::<u8>().prop_map(|call| Step::Leave { call }),
-        4 => (0..8u8, 0..6u8).prop_map(|(agent, what)| Step::Agent { agent, what }),
+        4 => (0..8u8, 0..7u8).prop_map(|(agent, what)| Step::Agent { agent, what }),
         1 => (any::<u8>(), -50..500i64).prop_map(|(call, weight)| Step::Prioritize { call, weight }),
         2 => (any::<u8>(), 0..8u8).prop_map(|(call, agent)| Step::Prefer { call, agent }),
         8 => (0..9_000u64).prop_map(|ms| Step::Pass { ms }),
@@ -292,6 +292,7 @@ fn play(world: &mut World, plan: &Plan, step: &Step) {
                     by_ms: 10_000,
                 },
                 3 => Action::Ready { agent },
+                6 => Action::StartWrapUp { agent },
                 _ => Action::SignIn {
                     agent,
                     extension: None,

@@ -564,6 +564,74 @@ fn feature_codes_choose_the_reason_by_its_place() {
 }
 
 #[test]
+fn manual_wrap_up_follows_the_call_and_lasts_until_another_state() {
+    let mut world = centre(&["bob"], |site| support(site).wrap_ms = 0);
+    let wrap_up = || Action::StartWrapUp {
+        agent: agent("bob"),
+    };
+    let last = |world: &World| {
+        world.state(|state| {
+            Some(
+                state.agents[&agent_key("bob")]
+                    .workplace
+                    .last
+                    .as_ref()?
+                    .call,
+            )
+        })
+    };
+    let call = world.call("anonymous", "4008");
+    world.agent_answers(call);
+    let waiting = world.call("anonymous", "4008");
+    assert_eq!(world.act(wrap_up()), Reply::Done);
+    world.advance(5_000);
+    assert_eq!(world.agent("bob"), AgentState::Talking);
+    world.leaves(call);
+    assert_eq!(world.offered_to(waiting), None);
+    world.leaves(waiting);
+    world.advance(600_000);
+    assert_eq!(
+        (world.agent("bob"), last(&world)),
+        (AgentState::WrapUp, Some(call))
+    );
+    world.act(Action::Pause {
+        agent: agent("bob"),
+        reason: String::new(),
+    });
+    assert_eq!(world.agent("bob"), AgentState::Paused);
+
+    world.act(wrap_up());
+    assert_eq!(
+        (world.agent("bob"), last(&world)),
+        (AgentState::WrapUp, None)
+    );
+    world.advance(limits::WRAP_MAX_MS);
+    assert_eq!(world.agent("bob"), AgentState::Ready);
+
+    let call = world.call("anonymous", "4008");
+    world.agent_answers(call);
+    world.act(wrap_up());
+    world.act(Action::Ready {
+        agent: agent("bob"),
+    });
+    world.leaves(call);
+    assert_eq!(world.agent("bob"), AgentState::Ready);
+}
+
+#[test]
+fn route_wait_ends_by_command_or_timeout() {
+    let mut world = centre(&["amy", "bob"], |site| support(site).route_wait_ms = 3_000);
+    let [first, second] = [(); 2].map(|()| world.call("anonymous", "4008"));
+    world.advance(2_000);
+    assert_eq!(world.offered_to(second), None);
+    assert_eq!(world.act(Action::Distribute { call: second }), Reply::Done);
+    assert!(world.offered_to(second).is_some());
+    assert_eq!(world.offered_to(first), None);
+    world.advance(1_000);
+    assert!(world.offered_to(first).is_some());
+}
+
+#[test]
 fn wrap_up_is_the_agents_own_and_grows_by_action_and_by_phone() {
     let mut world = World::with_site({
         let mut site = site();

@@ -70,6 +70,7 @@ impl Services {
             },
             "loggedOff" => Action::AgentSignOut { agent },
             "ready" => Action::AgentReady { agent },
+            "workingAfterCall" => Action::AgentWrapUp { agent },
             "notReady" => Action::AgentPause {
                 agent,
                 reason: request.value("reasonCode").unwrap_or_default().to_owned(),
@@ -77,21 +78,20 @@ impl Services {
             _ => {
                 return Err(Failure::operation(
                     "agentStateNotSupported",
-                    "use loggedOn, loggedOff, ready or notReady",
+                    "use loggedOn, loggedOff, ready, notReady or workingAfterCall",
                 ));
             }
         };
         let outcome = self.session.command(action).await?;
-        let pending = if requested == "loggedOff" {
-            "agentNull"
-        } else {
-            NOT_READY.1
+        let current = self.agent_at(device).as_deref().and_then(state);
+        let pending = match (requested, current) {
+            ("loggedOff", _) if outcome.later => Some("agentNull"),
+            ("notReady", Some(BUSY | WRAP_UP)) => Some(NOT_READY.1),
+            ("workingAfterCall", Some(BUSY)) => Some(WRAP_UP.1),
+            _ => None,
         };
-        Ok(Element::new("SetAgentStateResponse").with_all(
-            outcome
-                .later
-                .then(|| Element::leaf("pendingAgentState", pending)),
-        ))
+        Ok(Element::new("SetAgentStateResponse")
+            .with_all(pending.map(|state| Element::leaf("pendingAgentState", state))))
     }
 
     /// The agent who is signed in at an extension, or else one who is assigned to it.
@@ -131,6 +131,7 @@ fn event(kind: Kind, agent: &Agent) -> Event {
     let queues = agent.queues.iter().map(|queue| format!("{QUEUE}{queue}"));
     Event {
         kind,
+        call: None,
         head: vec![
             subject("agentDevice", device(agent)),
             Element::leaf("agentID", &agent.id),
@@ -165,5 +166,5 @@ fn reason(agent: &Agent) -> Option<Element> {
     agent
         .paused
         .as_ref()
-        .map(|reason| private_data(Element::leaf("reasonCode", reason)))
+        .and_then(|reason| private_data([Element::leaf("reasonCode", reason)]))
 }

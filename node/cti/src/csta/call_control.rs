@@ -2,6 +2,8 @@
 
 use strowger_api::{Action, LegAction};
 use strowger_core::call::data::Variables;
+use strowger_dialplan::directory::Directory;
+use strowger_dialplan::numbering::Subscriber;
 
 use super::failure::{Failure, Response, reject_unsupported, required};
 use super::model::{Call, Connection, State, connection_id, consult_id};
@@ -96,6 +98,25 @@ impl Services {
     async fn consult(&self, request: &Element) -> Response {
         let (call, by) = self.transferor(request, "existingCall")?;
         let to = required(request, "consultedDevice")?;
+        let site = self.context.site()?;
+        let dialled = Subscriber::without_context(to.to_owned());
+        let resolve = move || Directory::from_site(&site).resolve(&site, &dialled);
+        let number = tokio::task::spawn_blocking(resolve)
+            .await
+            .unwrap_or_else(|_| to.to_owned());
+        if by.leg.is_some_and(|leg| {
+            self.context
+                .state
+                .read()
+                .is_blind_only(call.source.id, leg, &number)
+        }) {
+            return Err(Failure::operation(
+                "requestIncompatibleWithCalledDevice",
+                format!(
+                    "{to} is a queue, IVR, mailbox, room or parking slot: use SingleStepTransferCall"
+                ),
+            ));
+        }
         self.session.command(transfer(&call, &by, to, true)).await?;
         let id = self
             .context

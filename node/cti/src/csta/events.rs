@@ -6,7 +6,8 @@ use strowger_core::call::{Cause, DesiredLegState, Disposition};
 use strowger_core::pbx::transfer::TransferProgress;
 
 use super::model::{
-    Call, Connection, State, connection_id, has_transferred, number_or_unknown, subject,
+    Call, Connection, State, connection_id, has_transferred, number_or_unknown, private_data,
+    subject,
 };
 use super::xml::Element;
 use crate::view::{self, Change};
@@ -15,6 +16,7 @@ use crate::view::{self, Change};
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Kind(pub &'static str, pub &'static str);
 
+pub(super) const CALL_CLEARED: Kind = Kind("CallClearedEvent", "callCleared");
 const CONFERENCED: Kind = Kind("ConferencedEvent", "conferenced");
 const CLEARED: Kind = Kind("ConnectionClearedEvent", "connectionCleared");
 const DELIVERED: Kind = Kind("DeliveredEvent", "delivered");
@@ -30,7 +32,8 @@ const INITIATED: Kind = Kind("ServiceInitiatedEvent", "serviceInitiated");
 const TRANSFERRED: Kind = Kind("TransferedEvent", "transferred");
 
 /// All call control events, in the schema's order.
-pub(super) const KINDS: [Kind; 12] = [
+pub(super) const KINDS: [Kind; 13] = [
+    CALL_CLEARED,
     CONFERENCED,
     CLEARED,
     DELIVERED,
@@ -48,6 +51,8 @@ pub(super) const KINDS: [Kind; 12] = [
 /// An event, before it is addressed to a monitor.
 pub(super) struct Event {
     pub kind: Kind,
+    /// The call ID; `None` for an agent event.
+    pub call: Option<String>,
     /// The parameters before `localConnectionInfo`.
     pub head: Vec<Element>,
     /// The parameters after it.
@@ -56,10 +61,20 @@ pub(super) struct Event {
     pub observers: Vec<(String, Option<State>)>,
 }
 
-/// The events of one log entry, for calls with a monitored device.
+impl Event {
+    /// The call that a transfer or conference has merged into this one.
+    pub fn absorbed(&self) -> Option<&str> {
+        self.head
+            .iter()
+            .find(|one| one.name == "secondaryOldCall")?
+            .value("callID")
+    }
+}
+
+/// The events of one log entry, if it changes a monitored call.
 pub(super) fn from_call_changes(
     changes: &[Change<view::Call>],
-    is_monitored: impl Fn(&str) -> bool,
+    is_monitored: impl Fn(&Call) -> bool,
 ) -> Vec<Event> {
     let before = changes
         .iter()
@@ -70,12 +85,8 @@ pub(super) fn from_call_changes(
         .iter()
         .flat_map(|change| Call::project(&change.after))
         .collect();
-    let mut devices = before
-        .values()
-        .chain(&after)
-        .flat_map(|call| &call.connections);
     let mut events = Events(Vec::new());
-    if !devices.any(|connection| is_monitored(&connection.device)) {
+    if !before.values().chain(&after).any(is_monitored) {
         return events.0;
     }
     // Merges come first: they take connections from calls that would otherwise be reported as cleared.
@@ -107,12 +118,30 @@ pub(super) fn from_call_changes(
             old.as_ref(),
         );
     }
+    // What is left of `before` are the consults that have ended.
+    for call in before
+        .values()
+        .chain(after.iter().filter(|call| call.source.is_over))
+    {
+        events.clear(call);
+    }
     events.0
 }
 
 struct Events(Vec<Event>);
 
 impl Events {
+    /// Reports the end of a call. It has no devices left, so only call-type monitors receive this.
+    fn clear(&mut self, call: &Call) {
+        self.0.push(Event {
+            call: Some(call.id.clone()),
+            kind: CALL_CLEARED,
+            head: vec![Element::leaf("callID", &call.id).inside(&["clearedCall"])],
+            tail: vec![Element::leaf("cause", "normalClearing"), call.linkage()],
+            observers: Vec::new(),
+        });
+    }
+
     /// Reports a transfer, if a party has made one, and absorbs its consult call.
     fn transfer(
         &mut self,
@@ -211,6 +240,7 @@ impl Events {
             causes[usize::from(secondary.is_some())],
         )];
         self.0.push(Event {
+            call: Some(call.id.clone()),
             kind,
             head,
             tail,
@@ -332,12 +362,13 @@ impl Events {
                 subject("divertingDevice", &connection.number),
                 subject("newDestination", &next.number),
             ];
-            head.extend(route(call));
+            head.extend(route(call, None));
             let mut observers = set_state(call, connection, State::Null);
             // Clients take Diverted as the end of their own connection.
             observers.retain(|(device, _)| *device == connection.device);
             let tail = vec![Element::leaf("cause", cause)];
             self.0.push(Event {
+                call: Some(call.id.clone()),
                 kind: DIVERTED,
                 head,
                 tail,
@@ -388,11 +419,18 @@ impl Events {
         if kind == ORIGINATED {
             head.push(subject("calledDevice", &call.called));
         } else if matches!(kind, QUEUED | DELIVERED | ESTABLISHED | FAILED) {
-            head.extend(route(call));
-            tail.extend(call.data());
+            let queue = call.distributing_queue(connection);
+            head.extend(route(call, queue.as_deref()));
+            let acd = queue.filter(|_| kind != FAILED).map(|queue| {
+                Element::new(format!("{}PrivateData", kind.0))
+                    .in_namespace(super::AVAYA)
+                    .with_text("acdGroup", queue)
+            });
+            tail.extend(private_data(call.variables().into_iter().chain(acd)));
         }
         let observers = set_state(call, connection, state);
         self.0.push(Event {
+            call: Some(call.id.clone()),
             kind,
             head,
             tail,
@@ -401,9 +439,17 @@ impl Events {
     }
 }
 
-fn route(call: &Call) -> impl Iterator<Item = Element> {
-    let redirection = Element::new("notSpecified").inside(&["lastRedirectionDevice"]);
-    call.parties().into_iter().chain([redirection])
+fn route(call: &Call, queue: Option<&str>) -> [Element; 3] {
+    let redirection = queue.map_or_else(
+        || Element::new("notSpecified"),
+        |queue| Element::leaf("numberDialed", queue),
+    );
+    let [calling, called] = call.parties();
+    [
+        calling,
+        called,
+        redirection.inside(&["lastRedirectionDevice"]),
+    ]
 }
 
 /// True while the caller hears why the call failed. Failed is reported when that begins.

@@ -10,25 +10,32 @@ mod failure;
 mod frame;
 mod model;
 mod monitors;
+mod routing;
 mod services;
+mod status;
 mod xml;
 
 use std::io;
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use tokio::time::sleep_until;
+use tokio::time::{MissedTickBehavior, interval, sleep_until};
 
 use self::application::Application;
 use self::failure::Failure;
 use self::frame::{EVENT, InvokeId};
 use self::monitors::Monitors;
+use self::routing::Routing;
 use self::services::Services;
+use self::status::StatusRegistration;
 use self::xml::Element;
 use crate::Cti;
 use crate::connection::Connection;
+use crate::limits::CSTA_STATUS_INTERVAL;
 
 const NAMESPACE: &str = "http://www.ecma-international.org/standards/ecma-323/csta/ed3";
+/// The namespace of DMCC's services and private data.
+const AVAYA: &str = "http://www.avaya.com/csta";
 
 /// Serves one client until its session ends.
 pub(crate) async fn serve(cti: Arc<Cti>, connection: Connection) -> io::Result<()> {
@@ -54,6 +61,8 @@ pub(crate) async fn serve(cti: Arc<Cti>, connection: Connection) -> io::Result<(
                 context: Arc::clone(&cti.context),
                 session,
                 monitors: Monitors::default(),
+                routing: Routing::default(),
+                status: StatusRegistration::default(),
             };
             return run_session(link, application, services).await;
         }
@@ -66,6 +75,8 @@ async fn run_session(
     mut application: Application,
     mut services: Services,
 ) -> io::Result<()> {
+    let mut status_check = interval(CSTA_STATUS_INTERVAL);
+    status_check.set_missed_tick_behavior(MissedTickBehavior::Skip);
     let reason = loop {
         tokio::select! {
             // Pending events go first, so that they do not follow a newer snapshot.
@@ -73,11 +84,16 @@ async fn run_session(
             () = sleep_until(application.expires) => {
                 break Element::leaf("definedTermReason", "sessionTimerExpired");
             }
+            _ = status_check.tick(), if services.status.is_active() => {
+                let change = services.status.change(&services.context);
+                link.report(Vec::from_iter(change)).await?;
+            }
             batch = services.session.next() => match batch {
                 Ok(batch) => {
                     let mut reports = Vec::new();
                     for update in &batch.updates {
                         reports.extend(services.monitors.reports(update));
+                        reports.extend(services.routing.requests(update));
                     }
                     link.report(reports).await?;
                 }
@@ -86,6 +102,17 @@ async fn run_session(
             received = link.receive() => {
                 let Some((invoke, request)) = received? else { return Ok(()) };
                 let response = match request {
+                    // Acknowledgements of our own requests.
+                    Ok(reply) if matches!(&*reply.name, "SystemStatusResponse" | "MonitorStopResponse" | "CSTAErrorCode") => continue,
+                    Ok(request) if routing::REPLIES.contains(&&*request.name) => {
+                        match services.route(&request).await {
+                            Ok(reports) => {
+                                link.report(reports).await?;
+                                continue;
+                            }
+                            Err(failure) => failure.element(),
+                        }
+                    }
                     Ok(request) => match application.respond(&request) {
                         Some(response) => response,
                         None => services.respond(&request).await,

@@ -150,8 +150,25 @@ impl Call {
         ])
     }
 
-    /// The attached data, if any.
+    /// The device ID of the queue that offered the call to this connection's agent.
+    pub fn distributing_queue(&self, connection: &Connection) -> Option<String> {
+        self.source.leg(connection.leg?)?.agent.as_ref()?;
+        let visit = self
+            .source
+            .row
+            .visit
+            .as_ref()
+            .filter(|_| !self.is_consult)?;
+        Some(format!("{QUEUE}{}", visit.queue))
+    }
+
+    /// The `extensions` parameter with the call data, if any.
     pub fn data(&self) -> Option<Element> {
+        private_data(self.variables())
+    }
+
+    /// The call data, if any.
+    pub fn variables(&self) -> Option<Element> {
         let variables = &self.source.variables;
         let items = variables.iter().map(|(name, value)| {
             Element::new("variable")
@@ -160,11 +177,11 @@ impl Call {
         });
         let data = (!variables.is_empty()).then(|| Element::new("callData").with_all(items))?;
         let fits = data.document().len() <= CSTA_CALL_DATA_BYTES;
-        Some(private_data(if fits {
+        Some(if fits {
             data
         } else {
             Element::new("callDataTooLarge")
-        }))
+        })
     }
 }
 
@@ -219,9 +236,11 @@ pub(super) fn number_or_unknown(name: &'static str, number: &str) -> Element {
     Element::leaf(if number.is_empty() { "notKnown" } else { name }, number)
 }
 
-/// The `extensions` parameter with our private data.
-pub(super) fn private_data(content: Element) -> Element {
-    content
-        .in_namespace("urn:strowger:csta")
-        .inside(&["extensions", "privateData", "private"])
+/// The `extensions` parameter, unless it would be empty. Elements are in our namespace by default.
+pub(super) fn private_data(content: impl IntoIterator<Item = Element>) -> Option<Element> {
+    let mut private = Element::new("private").with_all(content);
+    for element in &mut private.children {
+        element.namespace.get_or_insert("urn:strowger:csta");
+    }
+    (!private.children.is_empty()).then(|| private.inside(&["extensions", "privateData"]))
 }

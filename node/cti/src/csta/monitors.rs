@@ -1,13 +1,27 @@
-//! The device monitors of one application session, with their filters.
+//! The monitors of one application session, with their filters.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::agents;
-use super::events::{self, Kind};
+use super::events::{self, CALL_CLEARED, Event, Kind};
 use super::failure::{Failure, Response, required};
+use super::model::{Call, State};
 use super::xml::Element;
 use crate::limits::{CSTA_MONITORS, CSTA_MONITORS_PER_DEVICE};
 use crate::view::Update;
+
+const ID: &str = "monitorCrossRefID";
+
+/// What a monitor observes.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum MonitorObject {
+    /// A device, and calls while they are at it.
+    Device(String),
+    /// Every call from its arrival at a device until it is cleared.
+    CallsVia(String),
+    /// One call.
+    Call(String),
+}
 
 struct Monitor {
     id: String,
@@ -16,18 +30,20 @@ struct Monitor {
 
 #[derive(Default)]
 pub(super) struct Monitors {
-    by_device: BTreeMap<String, Vec<Monitor>>,
-    /// The device of each cross-reference ID.
-    devices: BTreeMap<String, String>,
+    by_object: BTreeMap<MonitorObject, Vec<Monitor>>,
+    /// The object of each cross-reference ID.
+    objects: BTreeMap<String, MonitorObject>,
+    /// The call-type monitors that follow each live call.
+    followers: BTreeMap<String, BTreeSet<MonitorObject>>,
     started: u64,
 }
 
 impl Monitors {
-    pub fn start(&mut self, device: &str, request: &Element) -> Response {
-        let on_device = self.by_device.get(device).map_or(0, Vec::len);
-        if self.devices.len() >= CSTA_MONITORS || on_device >= CSTA_MONITORS_PER_DEVICE {
+    pub fn start(&mut self, object: MonitorObject, request: &Element) -> Response {
+        let on_object = self.by_object.get(&object).map_or(0, Vec::len);
+        if self.objects.len() >= CSTA_MONITORS || on_object >= CSTA_MONITORS_PER_DEVICE {
             let detail = format!(
-                "a session may have {CSTA_MONITORS} monitors, {CSTA_MONITORS_PER_DEVICE} per device: stop one"
+                "a session may have {CSTA_MONITORS} monitors, {CSTA_MONITORS_PER_DEVICE} per object and type: stop one"
             );
             return Err(Failure::resource("overallMonitorLimitExceeded", detail));
         }
@@ -43,59 +59,118 @@ impl Monitors {
         self.started += 1;
         let id = self.started.to_string();
         let response = Element::new("MonitorStartResponse")
-            .with_text("monitorCrossRefID", &id)
+            .with_text(ID, &id)
             .with_text("monitorExistingCalls", true);
-        self.devices.insert(id.clone(), device.to_owned());
-        self.by_device
-            .entry(device.to_owned())
+        if let MonitorObject::Call(call) = &object {
+            self.follow(call, object.clone());
+        }
+        self.objects.insert(id.clone(), object.clone());
+        self.by_object
+            .entry(object)
             .or_default()
             .push(Monitor { id, kinds });
         Ok(response)
     }
 
     pub fn stop(&mut self, request: &Element) -> Response {
-        let id = required(request, "monitorCrossRefID")?;
-        let device = self.devices.remove(id);
-        let device = device.ok_or_else(|| {
+        let id = required(request, ID)?;
+        let object = self.objects.remove(id).ok_or_else(|| {
             Failure::operation(
                 "invalidMonitorCrossRefID",
                 format!("this session has no monitor {id}"),
             )
         })?;
-        let mut monitors = self.by_device.remove(&device).unwrap_or_default();
+        let mut monitors = self.by_object.remove(&object).unwrap_or_default();
         monitors.retain(|monitor| monitor.id != id);
         if !monitors.is_empty() {
-            self.by_device.insert(device, monitors);
+            self.by_object.insert(object, monitors);
         }
         Ok(Element::new("MonitorStopResponse"))
     }
 
     /// The event reports of one log entry.
-    pub fn reports(&self, update: &Update) -> Vec<Element> {
-        let calls =
-            events::from_call_changes(&update.calls, |device| self.by_device.contains_key(device));
+    pub fn reports(&mut self, update: &Update) -> Vec<Element> {
+        let calls = events::from_call_changes(&update.calls, |call| self.observes(call));
         let mut reports = Vec::new();
         for event in calls
             .into_iter()
             .chain(update.agents.iter().flat_map(agents::events))
         {
             for (device, state) in &event.observers {
-                let monitors = self.by_device.get(device).into_iter().flatten();
-                reports.extend(
-                    monitors
-                        .filter(|monitor| monitor.kinds.contains(&event.kind))
-                        .map(|monitor| {
-                            Element::new(event.kind.0)
-                                .with_text("monitorCrossRefID", &monitor.id)
-                                .with_all(event.head.iter().cloned())
-                                .with_all(state.map(|state| {
-                                    Element::leaf("localConnectionInfo", state.as_str())
-                                }))
-                                .with_all(event.tail.iter().cloned())
-                        }),
-                );
+                reports.extend(self.address(
+                    &event,
+                    &MonitorObject::Device(device.clone()),
+                    *state,
+                ));
+            }
+            if let Some(call) = &event.call {
+                self.report_to_followers(call, &event, &mut reports);
             }
         }
         reports
+    }
+
+    fn observes(&self, call: &Call) -> bool {
+        let mut objects = call.connections.iter().flat_map(|one| {
+            [
+                MonitorObject::Device(one.device.clone()),
+                MonitorObject::CallsVia(one.device.clone()),
+            ]
+        });
+        self.followers.contains_key(&call.id)
+            || objects.any(|object| self.by_object.contains_key(&object))
+    }
+
+    fn follow(&mut self, call: &str, object: MonitorObject) {
+        self.followers
+            .entry(call.to_owned())
+            .or_default()
+            .insert(object);
+    }
+
+    fn report_to_followers(&mut self, call: &str, event: &Event, reports: &mut Vec<Element>) {
+        let inherited = event.absorbed().and_then(|old| self.followers.remove(old));
+        let devices = event
+            .observers
+            .iter()
+            .map(|(device, _)| MonitorObject::CallsVia(device.clone()));
+        for object in devices.chain(inherited.unwrap_or_default()) {
+            if self.by_object.contains_key(&object) {
+                self.follow(call, object);
+            }
+        }
+        for object in self.followers.get(call).into_iter().flatten() {
+            reports.extend(self.address(event, object, None));
+        }
+        if event.kind != CALL_CLEARED {
+            return;
+        }
+        let followers = self.followers.remove(call).unwrap_or_default();
+        for object in followers
+            .iter()
+            .filter(|one| matches!(one, MonitorObject::Call(_)))
+        {
+            for monitor in self.by_object.remove(object).unwrap_or_default() {
+                self.objects.remove(&monitor.id);
+                reports.push(Element::new("MonitorStop").with_text(ID, monitor.id));
+            }
+        }
+    }
+
+    /// An event for each of an object's monitors whose filter passes it.
+    fn address(&self, event: &Event, object: &MonitorObject, state: Option<State>) -> Vec<Element> {
+        let monitors = self.by_object.get(object).into_iter().flatten();
+        monitors
+            .filter(|monitor| monitor.kinds.contains(&event.kind))
+            .map(|monitor| {
+                Element::new(event.kind.0)
+                    .with_text(ID, &monitor.id)
+                    .with_all(event.head.iter().cloned())
+                    .with_all(
+                        state.map(|state| Element::leaf("localConnectionInfo", state.as_str())),
+                    )
+                    .with_all(event.tail.iter().cloned())
+            })
+            .collect()
     }
 }

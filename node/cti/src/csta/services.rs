@@ -4,26 +4,31 @@ use std::sync::Arc;
 
 use strowger_api::ops;
 use strowger_core::ids::{CallId, QueueName};
+use strowger_core::site::Target;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::ScopedResource;
 
-use super::agents;
 use super::events::{self, Kind};
 use super::failure::{Failure, Response, required};
 use super::model::{Call, Connection, QUEUE, connection_id, subject};
-use super::monitors::Monitors;
+use super::monitors::{MonitorObject, Monitors};
+use super::routing::Routing;
+use super::status::{self, StatusRegistration};
 use super::xml::Element;
+use super::{AVAYA, NAMESPACE, agents};
 use crate::session::Session;
 
-/// The namespace of the DMCC device services.
-const AVAYA: &str = "http://www.avaya.com/csta";
-
 /// The services as `GetCSTAFeatures` lists them, in the schema's order.
-const FEATURES: [(&str, &[&str]); 6] = [
+const FEATURES: [(&str, &[&str]); 7] = [
     ("capExchangeServList", &["getCSTAFeatures"]),
     (
         "systemStatServList",
-        &["requestSystemStatus", "systemStatus"],
+        &[
+            "systemRegister",
+            "systemStatusRegisterCancel",
+            "requestSystemStatus",
+            "systemStatus",
+        ],
     ),
     ("monitoringServList", &["monitorStart", "monitorStop"]),
     ("snapshotServList", &["snapshotCall", "snapshotDevice"]),
@@ -44,6 +49,18 @@ const FEATURES: [(&str, &[&str]); 6] = [
             "transferCall",
         ],
     ),
+    (
+        "routeingServList",
+        &[
+            "routeRegister",
+            "routeRegisterCancel",
+            "routeEnd",
+            "routeReject",
+            "routeRequest",
+            "routeSelect",
+            "routeUsed",
+        ],
+    ),
     ("logicalServList", &["getAgentState", "setAgentState"]),
 ];
 
@@ -52,6 +69,8 @@ pub(super) struct Services {
     pub context: Arc<NodeContext>,
     pub session: Session,
     pub monitors: Monitors,
+    pub routing: Routing,
+    pub status: StatusRegistration,
 }
 
 impl Services {
@@ -68,9 +87,12 @@ impl Services {
             "GetCSTAFeatures" => response.with_all(features()),
             "SystemStatus" => response,
             "RequestSystemStatus" => {
-                let is_ready = self.context.unready_reasons().is_empty();
-                response.with_text("systemStatus", if is_ready { "normal" } else { "disabled" })
+                response.with_text("systemStatus", status::current(&self.context))
             }
+            "SystemRegister" => self.status.register(&self.context, request)?,
+            "SystemRegisterCancel" => self.status.cancel(request)?,
+            "RouteRegister" => self.register_route(request)?,
+            "RouteRegisterCancel" => self.routing.cancel(request)?,
             "MonitorStart" => self.start_monitor(request)?,
             "MonitorStop" => self.monitors.stop(request)?,
             "SnapshotDevice" => response.with(self.snapshot_device(request)?),
@@ -82,32 +104,44 @@ impl Services {
                 .in_namespace(AVAYA)
                 .with_text("device", required(request, "extension")?),
             "ReleaseDeviceId" => response.in_namespace(AVAYA),
-            "GetCallLinkageData" => response
-                .in_namespace(AVAYA)
-                .with(self.call(request, "call")?.linkage()),
+            "GetCallLinkageData" => {
+                // The parameter is Avaya's, but its type is CSTA's.
+                let mut linkage = self.call(request, "call")?.linkage();
+                for child in &mut linkage.children {
+                    child.namespace = Some(NAMESPACE);
+                }
+                response.in_namespace(AVAYA).with(linkage)
+            }
             _ => response.with_all(self.control(request).await?),
         })
     }
 
     fn start_monitor(&mut self, request: &Element) -> Response {
         self.session.authorize(ops::events::OPERATION)?;
-        if request.find("callObject").is_some()
-            || request
-                .value("monitorType")
-                .is_some_and(|kind| kind != "device")
-        {
-            return Err(Failure::operation(
-                "monitorTypeNotSupported",
-                "use a device-type monitor on a deviceObject",
-            ));
-        }
-        let device = self.device(request, "deviceObject")?;
-        self.monitors.start(device, request)
+        let object = match (request.find("callObject"), request.value("monitorType")) {
+            (Some(_), None | Some("call")) => {
+                MonitorObject::Call(self.call(request, "callObject")?.id)
+            }
+            (None, None | Some("device")) => {
+                MonitorObject::Device(self.device_or_queue_number(request, "deviceObject")?)
+            }
+            (None, Some("call")) => {
+                MonitorObject::CallsVia(self.device_or_queue_number(request, "deviceObject")?)
+            }
+            _ => {
+                return Err(Failure::operation(
+                    "monitorTypeNotSupported",
+                    "use the monitorType call, or device with a deviceObject",
+                ));
+            }
+        };
+        self.monitors.start(object, request)
     }
 
     fn snapshot_device(&self, request: &Element) -> Response {
         self.session.authorize(ops::call_list::OPERATION)?;
-        let device = self.device(request, "snapshotObject")?;
+        let device = self.device_or_queue_number(request, "snapshotObject")?;
+        let device = device.as_str();
         let calls = self.session.calls();
         let items = calls.iter().flat_map(Call::project).filter_map(|call| {
             let others = call.connections.iter().filter(|one| one.device != device);
@@ -146,26 +180,40 @@ impl Services {
     pub fn device<'r>(&self, request: &'r Element, name: &str) -> Result<&'r str, Failure> {
         let device = required(request, name)?;
         let is_visible = match device.strip_prefix(QUEUE) {
-            Some(queue) => {
-                let scope = self.session.principal()?.scope;
-                let state = self.context.state.read();
-                let exists = state
-                    .sites
-                    .values()
-                    .any(|row| row.site.queues.contains_key(&QueueName::from(queue)));
-                exists && scope.sees(&state, ScopedResource::Queue(queue))
-            }
+            Some(queue) => self.can_see_queue(queue)?,
             None => self.session.can_see_extension(device) || self.agent_at(device).is_some(),
         };
         let unknown = || {
             Failure::operation(
                 "invalidDeviceID",
                 format!(
-                    "no such device {device}: use an extension or queue:NAME within the token's scope"
+                    "no such device {device}: use an extension, a queue's number or queue:NAME within the token's scope"
                 ),
             )
         };
         is_visible.then_some(device).ok_or_else(unknown)
+    }
+
+    /// Like [`Self::device`], but a number that leads to a queue names that queue.
+    pub fn device_or_queue_number(&self, request: &Element, name: &str) -> Result<String, Failure> {
+        let site = self.context.site()?;
+        let number = site.numbers.get(required(request, name)?);
+        if let Some(Target::Queue(queue)) = number.map(|number| &number.target)
+            && self.can_see_queue(queue.as_str())?
+        {
+            return Ok(format!("{QUEUE}{queue}"));
+        }
+        self.device(request, name).map(str::to_owned)
+    }
+
+    fn can_see_queue(&self, queue: &str) -> Result<bool, Failure> {
+        let scope = self.session.principal()?.scope;
+        let exists = self
+            .context
+            .site()?
+            .queues
+            .contains_key(&QueueName::from(queue));
+        Ok(exists && scope.sees(&self.context.state.read(), ScopedResource::Queue(queue)))
     }
 
     /// The call of a `ConnectionID` parameter.

@@ -149,7 +149,9 @@ fn begins_later(reader: &Reader, action: &api::Action) -> bool {
         .agent_row(name)
         .is_some_and(|row| match row.activity {
             AgentActivity::Offered(_) | AgentActivity::Talking(_) => true,
-            AgentActivity::WrapUp(_) => is_pause,
+            AgentActivity::WrapUp(_) => {
+                is_pause && (row.manual_wrap_up.is_none() || row.awaits_outcome())
+            }
             AgentActivity::Idle => false,
         })
 }

@@ -64,8 +64,15 @@ impl Client {
         client
     }
 
-    /// Sends a document, and returns the response.
-    pub fn send(&mut self, document: &str) -> String {
+    /// Sends a request that has no positive acknowledgement.
+    pub fn notify(&mut self, service: &str, body: &str) {
+        self.write(&format!(
+            "<{service} xmlns='{NAMESPACE}'>{body}</{service}>"
+        ));
+    }
+
+    /// Returns the invoke ID.
+    fn write(&mut self, document: &str) -> String {
         self.invoke += 1;
         let invoke = format!("{:04}", self.invoke);
         let length = u32::try_from(document.len() + 8)
@@ -73,6 +80,12 @@ impl Client {
             .to_be_bytes();
         let frame = [&length[..], invoke.as_bytes(), document.as_bytes()].concat();
         self.stream.write_all(&frame).expect("connected");
+        invoke
+    }
+
+    /// Sends a document, and returns the response.
+    pub fn send(&mut self, document: &str) -> String {
+        let invoke = self.write(document);
         loop {
             match self.read() {
                 (id, event) if id == "9999" => self.events.push_back(event),

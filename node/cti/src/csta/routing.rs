@@ -1,0 +1,188 @@
+//! The routing services: an application selects the destination of calls that enter a queue.
+//!
+//! A dialog lasts while its call waits in that queue. Only the queue's `route_wait_s` is replicated, so a lost session
+//! delays no caller beyond it.
+
+use std::collections::BTreeMap;
+
+use strowger_api::Action;
+use strowger_core::ids::CallId;
+use strowger_core::time::TimeMs;
+use strowger_service::security::permissions::{self, Permissions};
+
+use super::failure::{Failure, Response, reject_unsupported, required};
+use super::model::{Call, QUEUE, connection_id, subject};
+use super::services::Services;
+use super::xml::Element;
+use crate::view::{self, Update};
+
+/// The application's replies to a `RouteRequest`. They have no positive acknowledgement.
+pub(super) const REPLIES: [&str; 3] = ["RouteSelect", "RouteEnd", "RouteReject"];
+const REGISTRATION: &str = "routeRegisterReqID";
+
+/// One stay in a queue: its device ID and the time of entry.
+type Visit = (String, TimeMs);
+
+#[derive(Clone)]
+struct Dialog {
+    id: String,
+    registration: String,
+    visit: Visit,
+}
+
+/// A session's registrations and dialogs: at most one for each queue and each live call.
+#[derive(Default)]
+pub(super) struct Routing {
+    /// Registration IDs by device.
+    registrations: BTreeMap<String, String>,
+    dialogs: BTreeMap<CallId, Dialog>,
+    serial: u64,
+}
+
+impl Routing {
+    pub fn cancel(&mut self, request: &Element) -> Response {
+        let id = required(request, REGISTRATION)?;
+        if !self.registrations.values().any(|own| own == id) {
+            return Err(Failure::operation(
+                "invalidRouteRegistrationCrossRefID",
+                format!("this session has no route registration {id}"),
+            ));
+        }
+        self.registrations.retain(|_, own| own.as_str() != id);
+        self.dialogs.retain(|_, dialog| dialog.registration != id);
+        Ok(Element::new("RouteRegisterCancelResponse"))
+    }
+
+    /// `RouteEnd` and `RouteRequest` for the calls that leave or enter a registered queue with one log entry.
+    pub fn requests(&mut self, update: &Update) -> Vec<Element> {
+        let mut requests = Vec::new();
+        if self.registrations.is_empty() {
+            return requests;
+        }
+        for change in &update.calls {
+            let current = visit(&change.after);
+            if current == change.before.as_deref().and_then(visit) {
+                continue;
+            }
+            requests.extend(
+                self.dialogs
+                    .remove(&change.after.id)
+                    .map(|dialog| dialog.message("RouteEnd")),
+            );
+            if let Some((current, call)) = current.zip(Call::project(&change.after).first()) {
+                requests.extend(self.open(call, current));
+            }
+        }
+        requests
+    }
+
+    fn open(&mut self, call: &Call, visit: Visit) -> Option<Element> {
+        let registration = self.registrations.get(&visit.0)?.clone();
+        self.serial += 1;
+        let dialog = Dialog {
+            id: self.serial.to_string(),
+            registration,
+            visit,
+        };
+        let queue = &dialog.visit.0;
+        let request = dialog
+            .message("RouteRequest")
+            .with(subject("currentRoute", &call.called))
+            .with(subject("callingDevice", &call.calling))
+            .with(subject("routeingDevice", queue))
+            .with(connection_id("routedCall", &call.id, queue))
+            .with(call.linkage())
+            .with_all(call.data());
+        self.dialogs.insert(call.source.id, dialog);
+        Some(request)
+    }
+}
+
+impl Services {
+    pub fn register_route(&mut self, request: &Element) -> Response {
+        let bearer = self.session.principal()?;
+        let command = permissions::for_command("call_distribute");
+        if !command.is_some_and(|command| command.permits(bearer.role, &bearer.scope)) {
+            return Err(Failure::operation(
+                "privilegeViolationSpecifiedDevice",
+                "routing needs a supervisor or admin token",
+            ));
+        }
+        let device = self.device_or_queue_number(request, "routeingDevice")?;
+        if !device.starts_with(QUEUE) {
+            return Err(Failure::operation(
+                "requestIncompatibleWithDevice",
+                "routeingDevice must be a queue",
+            ));
+        }
+        self.routing.serial += 1;
+        let next = self.routing.serial.to_string();
+        let id = self.routing.registrations.entry(device).or_insert(next);
+        Ok(Element::new("RouteRegisterResponse").with_text(REGISTRATION, id))
+    }
+
+    /// Executes one of [`REPLIES`], and returns our further messages. After a failure, the dialog stays open.
+    pub async fn route(&mut self, reply: &Element) -> Result<Vec<Element>, Failure> {
+        reject_unsupported(reply, &[("correlatorData", "correlatorDataNotSupported")])?;
+        let (id, dialog) = self.dialog(required(reply, "crossRefIdentifier")?)?;
+        let call = id.to_string();
+        let mut messages = Vec::new();
+        let mut target = None;
+        if reply.name == "RouteSelect" {
+            let to = required(reply, "routeSelected")?;
+            let device = self.device_or_queue_number(reply, "routeSelected").ok();
+            // Entering the same queue again would cost the caller's position, and start another dialog.
+            target = (device.as_ref() != Some(&dialog.visit.0)).then(|| to.to_owned());
+            if reply.flag("routeUsedReq") {
+                messages.push(dialog.message("RouteUsed").with(subject("routeUsed", to)));
+            }
+            messages.push(dialog.message("RouteEnd"));
+        }
+        let entry = self.session.calls().into_iter().find(|one| one.id == id);
+        let is_held = entry.is_some_and(|one| {
+            one.row
+                .visit
+                .as_ref()
+                .is_some_and(|visit| visit.route_until.is_some())
+        });
+        let action = match target {
+            Some(to) => Some(Action::CallRedirect { call, to }),
+            None => is_held.then_some(Action::CallDistribute { call }),
+        };
+        if let Some(action) = action {
+            self.session.command(action).await?;
+        }
+        self.routing.dialogs.remove(&id);
+        Ok(messages)
+    }
+
+    /// An open dialog. The view is checked too, since it may be ahead of the events.
+    fn dialog(&self, id: &str) -> Result<(CallId, Dialog), Failure> {
+        let open = self.session.calls().into_iter().find_map(|call| {
+            let dialog = self.routing.dialogs.get(&call.id)?;
+            (dialog.id == id && visit(&call).as_ref() == Some(&dialog.visit))
+                .then(|| (call.id, dialog.clone()))
+        });
+        open.ok_or_else(|| {
+            Failure::operation(
+                "invalidRouteingCrossRefID",
+                format!("no open routing dialog {id}: the call may have left the queue"),
+            )
+        })
+    }
+}
+
+impl Dialog {
+    fn message(&self, name: &'static str) -> Element {
+        Element::new(name)
+            .with_text("crossRefIdentifier", &self.id)
+            .with_text(REGISTRATION, &self.registration)
+    }
+}
+
+fn visit(call: &view::Call) -> Option<Visit> {
+    Some((
+        format!("{QUEUE}{}", call.queue.as_ref()?),
+        call.row.visit.as_ref()?.entered_at,
+    ))
+}

@@ -1,0 +1,158 @@
+//! What a DMCC application registers for: call-type monitors, routing and the system status.
+
+use serde_json::json;
+use strowger_tests::cluster::Cluster;
+use strowger_tests::phone::Policy;
+
+use super::client::{Client, connection, login, monitor, tag, text};
+use super::{TIMEOUT, phone, start, token};
+
+fn session(cluster: &Cluster, token: &str) -> Client {
+    let mut client = Client::connect(cluster.service(0).ip(), None);
+    client.ok("StartApplicationSession", &login(token));
+    client
+}
+
+fn set_state(client: &mut Client, device: &str, state: &str) -> String {
+    client.ok(
+        "SetAgentState",
+        &(tag("device", device) + &tag("requestedAgentState", state)),
+    )
+}
+
+#[test]
+#[ignore = "make test-long PART=scenarios"]
+fn call_monitors_follow_a_queue_call_to_its_end() {
+    let cluster = start(1);
+    let [_agent, caller] = [1, 3].map(|number| phone(&cluster, number));
+    let mut client = session(&cluster, cluster.token());
+    client.ok(
+        "MonitorStart",
+        &(monitor("4008") + &tag("monitorType", "call")),
+    );
+    set_state(&mut client, "1001", "loggedOn");
+    set_state(&mut client, "1001", "workingAfterCall");
+    let state = client.ok("GetAgentState", &tag("device", "1001"));
+    assert_eq!(text(&state, "agentState"), "agentWorkingAfterCall");
+    let outgoing = caller.call(cluster.service(0), "4008");
+    client.sees("Queued queue:acme");
+    set_state(&mut client, "1001", "ready");
+    let delivered = client.sees("Delivered 1001");
+    assert_eq!(text(&delivered, "numberDialed"), "queue:acme");
+    assert_eq!(text(&delivered, "acdGroup"), "queue:acme");
+    client.sees("Established 1001, Diverted queue:acme");
+
+    let at_agent = |name| connection(name, text(&delivered, "callID"), "1001");
+    let linkage = client.ok("GetCallLinkageData", &at_agent("call"));
+    assert!(linkage.contains("<callLinkageData><globalCallData xmlns=\"http://www.ecma"));
+    for queue in ["4009", "queue:zeta"] {
+        let consult = at_agent("existingCall") + &tag("consultedDevice", queue);
+        client.fails(
+            "ConsultationCall",
+            &consult,
+            "requestIncompatibleWithCalledDevice",
+        );
+    }
+    let pending = set_state(&mut client, "1001", "workingAfterCall");
+    assert_eq!(text(&pending, "pendingAgentState"), "agentWorkingAfterCall");
+
+    let mut single = session(&cluster, cluster.token());
+    single.ok(
+        "MonitorStart",
+        &tag("monitorObject", &at_agent("callObject")),
+    );
+    client.ok("HoldCall", &at_agent("callToBeHeld"));
+    outgoing.hang_up();
+    for client in [&mut client, &mut single] {
+        client.sees("Held 1001, ConnectionCleared 1003, ConnectionCleared 1001, CallCleared");
+    }
+    single.sees("MonitorStop");
+}
+
+#[test]
+#[ignore = "make test-long PART=scenarios"]
+fn an_application_routes_queue_calls() {
+    let cluster = start(1);
+    let [agent, caller, expert] = [2, 3, 4].map(|number| phone(&cluster, number));
+    agent.set_policy(Policy::Ring);
+    let register = tag("routeingDevice", "4009");
+    for (spec, error) in [
+        (
+            json!({"role": "reader"}),
+            "privilegeViolationSpecifiedDevice",
+        ),
+        (
+            json!({"role": "supervisor", "client": "acme"}),
+            "invalidDeviceID",
+        ),
+    ] {
+        session(&cluster, &token(&cluster, spec)).fails("RouteRegister", &register, error);
+    }
+    let mut client = session(&cluster, &token(&cluster, json!({"role": "supervisor"})));
+    set_state(&mut client, "1002", "loggedOn");
+    let registered = client.ok("RouteRegister", &register);
+    let request = |client: &mut Client| {
+        let call = caller.call(cluster.service(0), "4009");
+        let request = client.sees("RouteRequest 4009");
+        (
+            call,
+            tag("crossRefIdentifier", text(&request, "crossRefIdentifier")),
+        )
+    };
+
+    let (call, dialog) = request(&mut client);
+    let select = |to| dialog.clone() + &tag("routeSelected", to) + &tag("routeUsedReq", "true");
+    client.fails("RouteSelect", &select("5555"), "invalidObjectState");
+    client.notify("RouteSelect", &select("1004"));
+    client.sees("RouteUsed 1004, RouteEnd");
+    expert.incoming(0, TIMEOUT).expect("the routed call");
+    client.fails("RouteSelect", &select("1004"), "invalidRouteingCrossRefID");
+    call.hang_up();
+
+    request(&mut client).0.hang_up();
+    client.sees("RouteEnd");
+    assert!(agent.calls().is_empty());
+
+    let (_call, dialog) = request(&mut client);
+    client.notify("RouteEnd", &dialog);
+    agent
+        .incoming(0, TIMEOUT / 2)
+        .expect("an offer before the timeout");
+    let id = tag(
+        "routeRegisterReqID",
+        text(&registered, "routeRegisterReqID"),
+    );
+    client.ok("RouteRegisterCancel", &id);
+    client.fails(
+        "RouteRegisterCancel",
+        &id,
+        "invalidRouteRegistrationCrossRefID",
+    );
+}
+
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn system_status_follows_the_quorum() {
+    let mut cluster = start(3);
+    let mut client = session(&cluster, cluster.token());
+    let registered = client.ok(
+        "SystemRegister",
+        &tag("requestTypes", &tag("systemStatus", "true")),
+    );
+    let own = cluster.holder(cluster.service(0));
+    let others = [own % 3 + 1, (own + 1) % 3 + 1];
+    for node in others {
+        cluster.kill(node);
+    }
+    assert_eq!(
+        text(&client.sees("SystemStatus"), "systemStatus"),
+        "disabled"
+    );
+    client.notify("SystemStatusResponse", "");
+    cluster.restart(others[0]);
+    assert_eq!(text(&client.sees("SystemStatus"), "systemStatus"), "normal");
+    client.ok(
+        "SystemRegisterCancel",
+        &tag("sysStatRegisterID", text(&registered, "sysStatRegisterID")),
+    );
+}
