@@ -107,6 +107,14 @@ impl Browser {
     /// Starts the program of [`install`] with a page of this width and height.
     pub fn start(program: &Path, (width, height): (u32, u32)) -> Self {
         let profile = tempfile::tempdir().expect("a temporary folder");
+        // The setting "Block third-party cookies".
+        let settings = profile.path().join("Default");
+        std::fs::create_dir(&settings).expect("a writable profile");
+        std::fs::write(
+            settings.join("Preferences"),
+            r#"{"profile": {"cookie_controls_mode": 1}}"#,
+        )
+        .expect("a writable profile");
         let child = Command::new(program)
             .args(["--headless=new", "--no-sandbox", "--disable-gpu"])
             .args(["--disable-dev-shm-usage", "--no-first-run"])
@@ -158,6 +166,20 @@ impl Browser {
             &json!({"url": "about:blank", "newWindow": true}),
         );
         let id = target["targetId"].as_str().expect("a new tab");
+        let (base, _) = self.url.rsplit_once('/').expect("a URL with a path");
+        Self::attach(format!("{base}/{id}"), None)
+    }
+
+    /// Waits for a popup or cross-site frame whose URL contains `part`.
+    #[must_use]
+    pub fn target(&mut self, part: &str) -> Self {
+        let id = eventually(START_MAX, part, || {
+            let targets = self.ask("Target.getTargets", &json!({}));
+            let mut targets = targets["targetInfos"].as_array()?.iter();
+            let found =
+                targets.find(|one| one["url"].as_str().is_some_and(|url| url.contains(part)))?;
+            Some(found["targetId"].as_str()?.to_owned())
+        });
         let (base, _) = self.url.rsplit_once('/').expect("a URL with a path");
         Self::attach(format!("{base}/{id}"), None)
     }

@@ -1,5 +1,6 @@
 //! Users on a real cluster: invitations, passwords, TOTP, sessions, CSRF and hot desking.
 
+mod embedded;
 mod pages;
 mod portal;
 mod sso;

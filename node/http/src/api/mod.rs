@@ -17,6 +17,7 @@ mod conversation;
 mod crm;
 mod demo;
 mod desktop;
+mod embed;
 mod fax;
 mod ivr;
 mod listen;

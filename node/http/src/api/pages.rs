@@ -90,6 +90,13 @@ pub(super) static FILES: &[StaticAsset] = files![
     "desk/viewer.js"
     "desk/voicemail.js"
     "desk/wrap-up.js"
+    "embed.html"
+    "embed.css"
+    "embed/bridge.js"
+    "embed/frame.js"
+    "embed/popup.html"
+    "embed/popup.js"
+    "embed/storage.js"
     "login.js"
     "link.js"
     "retry.js"
@@ -177,7 +184,7 @@ pub async fn serve_asset(
     answer(&context, &headers, &name)
 }
 
-fn answer(context: &NodeContext, asked: &HeaderMap, name: &str) -> Response {
+pub(super) fn answer(context: &NodeContext, asked: &HeaderMap, name: &str) -> Response {
     let caching = match name.starts_with(VERSION.as_str()) {
         true => "max-age=31536000, immutable",
         false => "no-cache",
@@ -206,7 +213,7 @@ fn answer(context: &NodeContext, asked: &HeaderMap, name: &str) -> Response {
         // Pages that open this one get no hold of it.
         (opener, "same-origin-allow-popups"),
     ];
-    if matches!(name, "agent.html" | "portal.html") {
+    if matches!(name, "agent.html" | "embed.html" | "portal.html") {
         let page = file.text.replace("/page/", &format!("/page/{}", *VERSION));
         return (headers, page).into_response();
     }

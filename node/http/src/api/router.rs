@@ -105,6 +105,7 @@ fn declared(context: Arc<NodeContext>) -> Router {
         .route("/review/", get(pages::review_page))
         .route("/review/{id}", get(pages::review_page))
         .route("/page/{*name}", get(pages::serve_asset))
+        .merge(super::embed::routes())
         .merge(conversation::chat::routes())
         .merge(conversation::sms::public_routes())
         .merge(conversation::unsubscribe::public_routes())

@@ -1,7 +1,7 @@
 //! Single sign-on against the npm package `oidc-provider`.
 
 use std::net::TcpStream;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
@@ -13,7 +13,7 @@ use super::{SOON, Visitor, cli, nodes, secret_of, stdout};
 const ISSUER: &str = "http://127.0.0.99:9400";
 
 /// Follows one redirect, after posting `form` unless it is empty.
-fn follow(visitor: &mut Visitor, url: &str, form: &str) -> String {
+pub(super) fn follow(visitor: &mut Visitor, url: &str, form: &str) -> String {
     let url = if url.starts_with('/') {
         format!("{ISSUER}{url}")
     } else {
@@ -36,7 +36,7 @@ fn follow(visitor: &mut Visitor, url: &str, form: &str) -> String {
 }
 
 /// Begins a login and authenticates at the provider. Returns the browser and the callback URL.
-fn authenticate(base: &str, subject: &str, login: Value) -> (Visitor, String) {
+pub(super) fn authenticate(base: &str, subject: &str, login: Value) -> (Visitor, String) {
     let mut visitor = Visitor::default();
     let begun = visitor.call(base, "POST /login/sso", login);
     let mut url = begun["url"]
@@ -55,11 +55,11 @@ fn authenticate(base: &str, subject: &str, login: Value) -> (Visitor, String) {
     (visitor, url)
 }
 
-#[test]
-fn an_invitation_links_the_identity_and_any_node_finishes_the_login() {
+/// A cluster that trusts the provider, and the path of the provider's module.
+pub(super) fn start_cluster(nodes: u8, site: &str) -> (Cluster, String) {
     let module =
         stdout(Command::new(programs::repository().join("packaging/setup.sh")).arg("oidc"));
-    let cluster = Cluster::start_in("basic.toml", |folder| {
+    let cluster = Cluster::sized_in(nodes, site, |folder| {
         let file = folder.join("oidc.secret");
         std::fs::write(&file, "s3:cr+et %\n").expect("a writable directory");
         let keys = [
@@ -70,20 +70,32 @@ fn an_invitation_links_the_identity_and_any_node_finishes_the_login() {
         keys.map(|(key, value)| (format!("STROWGER__OIDC__{key}"), value.to_owned()))
             .to_vec()
     });
-    let [one, two, _] = nodes(&cluster);
-    assert_eq!(
-        Visitor::default().outcome(&one, "POST /login/sso", json!({})),
-        "SW0756"
-    );
-    let mut provider = Command::new("node")
+    (cluster, module)
+}
+
+pub(super) fn start_provider(module: &str, base: &str) -> Child {
+    let provider = Command::new("node")
         .arg(programs::repository().join("tests/fixtures/oidc-provider.mjs"))
-        .args([module.as_str(), "9400", &format!("{one}/login/callback")])
+        .args([module, "9400", &format!("{base}/login/callback")])
         .stdin(Stdio::piped())
         .spawn()
         .expect("Node is installed");
     eventually(SOON, "the provider listens", || {
         TcpStream::connect("127.0.0.99:9400").ok()
     });
+
+    provider
+}
+
+#[test]
+fn an_invitation_links_the_identity_and_any_node_finishes_the_login() {
+    let (cluster, module) = start_cluster(3, "basic.toml");
+    let [one, two, _] = nodes(&cluster);
+    assert_eq!(
+        Visitor::default().outcome(&one, "POST /login/sso", json!({})),
+        "SW0756"
+    );
+    let mut provider = start_provider(&module, &one);
 
     let link = cli(&cluster, "user add sue --role supervisor");
     let (mut stale, callback) =

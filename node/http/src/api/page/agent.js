@@ -16,6 +16,8 @@ import { restoreSoftphone, syncSoftphone } from './desk/softphone.js';
 import { stageOf } from './desk/stage.js';
 import { POLL_MS, connect, dial, inform, mount, redraw, refresh, store } from './desk/store.js';
 import { syncTools } from './desk/tools.js';
+import { acceptFromHost, reportToHost } from './embed/bridge.js';
+import { hostOrigin } from './embed/frame.js';
 import { Link, every } from './link.js';
 import { claimTab, login } from './login.js';
 import { say, sayAll, useZone } from './say.js';
@@ -42,13 +44,14 @@ async function loadDesk() {
   syncCases(desk);
   syncTools(desk, previous);
   announce(desk, previous);
-  openCrm(desk);
+  if (hostOrigin) reportToHost(desk);
+  else openCrm(desk);
 }
 
 async function start() {
   sayAll();
   mount(App);
-  const number = clickedNumber();
+  const number = !hostOrigin && clickedNumber();
   if (number && (await handOver(number))) return;
   const texts = { title: say('login_title'), help: say('login_help') };
   let agent = '';
@@ -60,7 +63,8 @@ async function start() {
   connect(link, loadDesk);
   restoreUnsaved();
   installShortcuts();
-  acceptFromTabs();
+  if (hostOrigin) acceptFromHost();
+  else acceptFromTabs();
   restoreSoftphone();
   await refresh();
   // The nodes and lines already known stay in use if this fails.

@@ -2,6 +2,7 @@
 // because the session cookie is not sent to the other nodes after a failover.
 
 import { byId, el } from './dom.js';
+import { emit, hostOrigin, openLoginPopup } from './embed/frame.js';
 import { Refused, sleep } from './link.js';
 import { say } from './say.js';
 
@@ -12,7 +13,7 @@ const LOGIN_PAGE = `/login?next=${encodeURIComponent(location.pathname)}`;
 let isLoggingOut = false;
 
 /**
- * Returns a token for which `check` succeeds, or leaves for the login page.
+ * Returns a token for which `check` succeeds, or leaves for the login page. An embedded desktop uses a popup instead.
  * @param {{title: string, help: string}} texts Shown to a user whose role cannot use this page.
  * @param {(token: string) => Promise<unknown>} check
  * @returns {Promise<string>}
@@ -22,6 +23,7 @@ export async function login({ title, help }, check) {
   const tokens = [sessionStorage.getItem('token'), linkToken()].filter((token) => token !== null);
   let hasWrongRole = false;
   for (;;) {
+    if (hostOrigin && !tokens.length) tokens.push(await popupToken(title, hasWrongRole ? help : ''));
     try {
       const token = tokens[0] ?? (await sessionToken());
       await check(token);
@@ -53,7 +55,8 @@ export async function loseToken(fallback) {
   sessionStorage.removeItem('token');
   await fetch('/health/live', { signal: AbortSignal.timeout(PROBE_MS) }).then(
     () => location.reload(),
-    () => location.replace(fallback + LOGIN_PAGE),
+    // A host page trusts only one origin. The next poll tries again.
+    () => hostOrigin || location.replace(fallback + LOGIN_PAGE),
   );
 }
 
@@ -68,7 +71,8 @@ export async function logOut(link) {
     throw error;
   });
   sessionStorage.clear();
-  location.replace(node + LOGIN_PAGE);
+  if (hostOrigin) location.reload();
+  else location.replace(node + LOGIN_PAGE);
 }
 
 /**
@@ -92,8 +96,21 @@ function linkToken() {
   return token && /^[\w.~-]+$/.test(token) ? token : null;
 }
 
+/** @param {string} title @param {string} refusal Why the last user was refused, if so. @returns {Promise<string>} */
+function popupToken(title, refusal) {
+  emit('state', { agent: null, state: 'logged_out' });
+  return new Promise((resolve) => {
+    const button = el('button', { class: 'main', click }, say('log_in'));
+    function click() {
+      if (!openLoginPopup(refusal !== '', resolve)) explain(title, say('login_blocked'), button);
+      refusal = '';
+    }
+    explain(title, refusal || say('login_popup'), button);
+  });
+}
+
 /** @returns {Promise<string>} */
-async function sessionToken() {
+export async function sessionToken() {
   const response = await fetch('/v1/session/token', { method: 'POST', headers: { 'X-Requested-With': 'strowger' } });
   const body = await response.json();
   if (!response.ok) throw new Refused(response.status, body.error);
@@ -101,7 +118,7 @@ async function sessionToken() {
 }
 
 /** @param {string} title @param {string} text @param {Node[]} links */
-function explain(title, text, ...links) {
+export function explain(title, text, ...links) {
   byId('login')?.replaceChildren(el('h1', {}, title), el('p', { role: 'alert' }, text), ...links);
   byId('login')?.removeAttribute('hidden');
 }

@@ -7,15 +7,20 @@ import { dial, mount, redraw } from './store.js';
 import { Empty } from './ui.js';
 
 const REPLY_MS = 500;
-const tabs = new BroadcastChannel('strowger');
+const CHANNEL = 'strowger';
 const tabId = crypto.getRandomValues(new Uint32Array(2)).join('_');
 
-/** Takes the number out of /agent?dial=tel:+861062345678. Feature codes are rejected: they change settings. */
+/** Takes the number out of /agent?dial=tel:+861062345678. */
 export function clickedNumber() {
   // An unescaped plus is decoded as a space.
   const text = new URLSearchParams(location.search).get('dial')?.replace(/^ /, '+') ?? '';
   history.replaceState(null, '', location.pathname + location.hash);
-  const number = text.replace(/^(web\+)?tel:/i, '').replace(/;.*$/, '').replace(/[\s()./-]/g, '');
+  return parseNumber(text);
+}
+
+/** Reads a formatted number or a tel: URI. Feature codes are rejected: they change settings. @param {string} text */
+export function parseNumber(text) {
+  const number = text.replace(/^(web\+)?tel:/i, '').replace(/;.*$/, '').replace(/%20|[\s()./-]/g, '');
   return /^\+?\d{2,20}$/.test(number) ? number : null;
 }
 
@@ -37,6 +42,7 @@ export const registerTelHandler = () => navigator.registerProtocolHandler('tel',
 /** Passes a number to a desktop that is open in another tab. False if there is none. @param {string} number */
 export async function handOver(number) {
   if (sessionStorage.getItem('token')) return false;
+  const tabs = new BroadcastChannel(CHANNEL);
   const to = await new Promise((resolve) => {
     setTimeout(resolve, REPLY_MS);
     tabs.onmessage = ({ data }) => data.here && resolve(data.here);
@@ -51,6 +57,7 @@ export async function handOver(number) {
 }
 
 export function acceptFromTabs() {
+  const tabs = new BroadcastChannel(CHANNEL);
   tabs.onmessage = ({ data }) => {
     if (data.seeks) tabs.postMessage({ here: tabId });
     if (data.to === tabId) dial(data.number);

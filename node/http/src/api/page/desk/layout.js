@@ -118,7 +118,7 @@ const FollowUp = (desk, conversation) => [
 function Welcome({ name, state }) {
   const hint = ['signed_out', 'paused', 'no_phone'].includes(state) ? state : 'ready';
   return html`
-    <section class="panel">
+    <section id="welcome" class="panel">
       <div class="identity">
         ${Avatar(name, undefined, state)}<div><h1>${name}</h1><p class="dim">${say(`hint_${hint}`)}</p></div>
       </div>

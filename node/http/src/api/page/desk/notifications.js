@@ -22,7 +22,8 @@ function rereadPermission() {
   redraw();
 }
 
-export const NotificationsButton = () => isUndecided &&
+/** Browsers refuse the request in a cross-origin frame. */
+export const NotificationsButton = () => isUndecided && window.parent === window &&
   Button(say('notifications_on'), () => Notification.requestPermission().then(rereadPermission), { icon: 'bell' });
 
 /** @param {Desk} desk */

@@ -16,7 +16,9 @@ const lockName = (extension) => `softphone ${extension}`;
 export const acquire = (extension, steal, onStolen) => new Promise((resolve) => {
   /** @param {Lock | null} lock */
   const hold = (lock) => (lock ? new Promise((release) => resolve(() => release(null))) : resolve(null));
-  navigator.locks.request(lockName(extension), steal ? { steal } : { ifAvailable: true }, hold).catch(onStolen);
+  navigator.locks.request(lockName(extension), steal ? { steal } : { ifAvailable: true }, hold)
+    // A frame without storage has no locks either.
+    .catch((error) => (error.name === 'SecurityError' ? resolve(() => {}) : onStolen()));
 });
 
 /** Resolves once the tab that holds the lock has gone, and has had time to return. @param {string} extension */

@@ -21,7 +21,7 @@ export const CRM_WINDOW = 'strowger-customer';
 const BUILT_IN_DATA = ['ivr_path', 'diverted_from', 'originally_called', 'diversion_reason', 'verstat', 'attestation'];
 
 /** @param {Desk} desk */
-const crmUrl = ({ pop }) => (pop && /^https?:/i.test(pop) ? pop : null);
+export const crmUrl = ({ pop }) => (pop && /^https?:/i.test(pop) ? pop : null);
 
 /** Opens the queue's `pop` URL, once per call. @param {Desk} desk */
 export function openCrm(desk) {

@@ -44,6 +44,11 @@ pub fn public_routes(operations: Router<ApiState>) -> Router<ApiState> {
     operations
         .route("/", get(home))
         .route("/login", page(page_file!("login.html")))
+        .route(
+            "/login/popup",
+            page(page_file!("login.html"))
+                .layer(middleware::map_response(crate::api::embed::keep_opener)),
+        )
         .route("/invite", page(page_file!("invite.html")))
         .route("/account", page(page_file!("account.html")))
         .route(

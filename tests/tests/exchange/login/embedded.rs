@@ -1,0 +1,153 @@
+//! The manual's example page embeds the desktop across sites, in Chromium with third-party cookies blocked.
+
+use std::path::Path;
+
+use serde_json::json;
+use strowger_tests::browser::{self, Browser};
+use strowger_tests::cluster::Cluster;
+use strowger_tests::phone::{Phone, Policy};
+use strowger_tests::poll::eventually;
+use strowger_tests::programs;
+
+use super::{PASSWORD, SOON, Visitor, cli, secret_of, sso};
+
+const FRAME: &str = "/agent/embed?";
+const ADD_USER: &str = "user add ann --role agent --agent a1";
+
+/// The host page, its frame and the login popup.
+fn open(cluster: &Cluster, chromium: &Path) -> [Browser; 3] {
+    let example = programs::repository().join("docs/integrators/embedded-desktop.html");
+    let example = std::fs::read_to_string(example).expect("the example");
+    browser::serve_page(
+        "127.0.0.1:8099",
+        &example.replace("http://127.0.0.1:8080", cluster.api(1).base()),
+    );
+    let mut host = Browser::start(chromium, (1_100, 760));
+    host.open("http://localhost:8099/");
+    let mut frame = host.target(FRAME);
+    click(&mut frame, "#login button");
+    assert_eq!(
+        frame.run("document.cookie = 'a=1; SameSite=None; Secure'; document.cookie"),
+        ""
+    );
+    let mut popup = host.target("/login/popup");
+    popup.shows(SOON, "Forgot your password?");
+    [host, frame, popup]
+}
+
+/// Clicks by script: mouse events belong to the top-level page, and a popup may close before it confirms them.
+fn click(page: &mut Browser, selector: &str) {
+    let script = format!(
+        "{{ const found = {}; setTimeout(() => found?.click()); !!found }}",
+        browser::element(selector)
+    );
+    eventually(SOON, selector, || (page.run(&script) == true).then_some(()));
+}
+
+#[test]
+#[ignore = "make test-long PART=browser"]
+fn example_page_dials_and_gets_call_events() {
+    let chromium = browser::install().expect("Chromium");
+    browser::axe_source();
+    let cluster = Cluster::single("embedded.toml");
+    Visitor::accept(cluster.api(1).base(), &cli(&cluster, ADD_USER));
+    let phone = Phone::new(
+        [127, 0, 0, 67].into(),
+        "1004",
+        &cluster.password("1004"),
+        440,
+    );
+    phone.set_policy(Policy::Ring);
+    assert_eq!(phone.register(cluster.service(0), 600), Some(200));
+    let [mut host, mut frame, mut popup] = open(&cluster, &chromium);
+    popup.fill("#user", "ann");
+    popup.fill("#password", PASSWORD);
+    click(&mut popup, "#login button");
+    click(&mut frame, "#phone-on");
+    frame.shows_in(SOON, "#phone-state", "ready");
+
+    host.click("a");
+    let outbound = phone.incoming(0, SOON).expect("click-to-dial");
+    outbound.answer();
+    eventually(SOON, "the softphone receives audio", || {
+        (frame.run("document.getElementById('heard').value > 0.02") == true).then_some(())
+    });
+    frame.shows_in(SOON, "#state", "On call");
+    host.click("a");
+    host.shows(SOON, "Finish the current call first.");
+    outbound.hang_up();
+    host.shows(SOON, "outbound, 1004, answered, ticket 4711");
+
+    click(&mut frame, "#do-sign_in");
+    let queued = phone.call(cluster.service(0), "4008");
+    host.shows(SOON, "1004, queue main");
+    frame.shows_in(SOON, "#phone-state", "ringing");
+    click(&mut frame, "#do-answer");
+    frame.shows_in(SOON, "#state", "On call");
+    host.assert_accessible("embedded");
+    queued.hang_up();
+    host.shows(SOON, "inbound, 1004, answered");
+    click(&mut frame, "#do-done");
+
+    let _direct = phone.call(cluster.service(0), "1001");
+    host.shows(SOON, "1004, direct call");
+    click(&mut frame, "#do-decline");
+    host.shows(SOON, "inbound, 1004, not answered");
+
+    other_windows_are_ignored(&mut host, &mut frame);
+    cli(&cluster, "user disable ann");
+    frame.shows(SOON, "separate window");
+    other_origins_are_refused(&mut host);
+}
+
+/// Each window posts itself a message that only the other may send. A later message shows that it was delivered.
+fn other_windows_are_ignored(host: &mut Browser, frame: &mut Browser) {
+    let post = |message: &str| {
+        format!(
+            "new Promise((done) => {{ onmessage = ({{ data }}) => data === 'last' && done(); postMessage({message}); postMessage('last') }})"
+        )
+    };
+    host.run(&post("{ event: 'screenpop', detail: { number: 'stray' } }"));
+    assert!(!host.text().contains("stray"));
+    frame.run(&post("{ request: 'dial', number: '*12' }"));
+    assert!(!frame.text().contains("not a valid phone number"));
+    host.run("document.querySelector('a').href = 'tel:*12'");
+    host.click("a");
+    frame.shows(SOON, "not a valid phone number");
+}
+
+fn other_origins_are_refused(host: &mut Browser) {
+    host.open("http://other.localhost:8099/");
+    let mut frame = host.target("%2Fother.localhost");
+    frame.shows(SOON, "embed_origins");
+    let policy = frame.run("fetch('?origin=http://localhost:8099').then(({ headers }) => headers.get('content-security-policy'))");
+    assert!(
+        policy
+            .to_string()
+            .contains("frame-ancestors http://localhost:8099 https://*.crm.example;"),
+        "{policy}"
+    );
+}
+
+#[test]
+#[ignore = "make test-long PART=browser"]
+fn single_sign_on_reaches_the_frame() {
+    let chromium = browser::install().expect("Chromium");
+    let (cluster, module) = sso::start_cluster(1, "embedded.toml");
+    let base = cluster.api(1).base().to_owned();
+    let mut provider = sso::start_provider(&module, &base);
+    let link = cli(&cluster, ADD_USER);
+    let (mut ann, callback) =
+        sso::authenticate(&base, "u-17", json!({"invitation": secret_of(&link)}));
+    assert_eq!(sso::follow(&mut ann, &callback, ""), "/");
+
+    let [_host, mut frame, mut popup] = open(&cluster, &chromium);
+    popup.click("#sso button");
+    popup.fill("[name=login]", "u-17");
+    popup.fill("[name=password]", "x");
+    popup.press("Enter");
+    click(&mut popup, "form:has([value=consent]) button");
+    frame.shows_in(SOON, "#state", "Signed out");
+    // Waiting closes its stdin.
+    provider.wait().expect("the provider exits");
+}
