@@ -75,7 +75,7 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
     }
     let agents: Vec<_> = state.agents.values().collect();
     let agent = world.chance.pick(&agents).map(|row| (*row).clone())?;
-    if agent.paused.is_some() || !agent.signed_in {
+    if agent.paused.is_some() || agent.manual_wrap_up.is_some() || !agent.signed_in {
         let agent = agent.id;
         let extension = None;
         return act(
@@ -96,6 +96,9 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
     }
     match world.chance.within(0, 99) {
         0..=9 => act(Action::SignOut { agent: agent.id }),
+        19 if state.has_level(3) && world.plan.customers == 0 => {
+            act(Action::StartWrapUp { agent: agent.id })
+        }
         10..=19 => act(Action::Pause {
             agent: agent.id,
             reason: String::from("tea"),
