@@ -198,8 +198,9 @@ impl Inner {
         }
         for call in entry.calls {
             let change = self.all.put_call(Arc::new(call));
-            let rings = |call: &Call| call.row.is_originating() && !call.is_over;
-            if change.before.as_deref().is_some_and(rings) && !rings(&change.after) {
+            if change.before.as_ref().is_some_and(|before| {
+                before.originating_parties() > change.after.originating_parties()
+            }) {
                 update.originated.push(Arc::clone(&change.after));
             }
             update.calls.push(change);

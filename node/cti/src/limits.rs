@@ -45,3 +45,6 @@ pub const CSTA_CALL_DATA_BYTES: usize = 48 * 1_024;
 pub fn connections() -> usize {
     descriptors::fd_budget().cti.max(8)
 }
+
+/// The call data of an Originate, as JSON. Further variables are dropped, so that the command stays within its size limit.
+pub const ORIGINATE_DATA_BYTES: usize = 4_000;

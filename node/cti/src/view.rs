@@ -35,7 +35,7 @@ pub struct Update {
     pub agents: Vec<Change<Agent>>,
     /// Extensions.
     pub extensions: Vec<(Extension, Presence)>,
-    /// Click-to-dial calls whose extension has stopped ringing. Not scoped or masked: only for the session that dialled.
+    /// Calls in which an originated party has stopped ringing. Not scoped or masked: only for the session that dialled.
     pub(crate) originated: Vec<Arc<Call>>,
 }
 
@@ -186,6 +186,19 @@ impl Call {
             queue_length,
             is_over,
         }
+    }
+
+    /// Counts what rings for an Originate: the first party, and monitoring supervisors' phones.
+    pub(crate) fn originating_parties(&self) -> usize {
+        if self.is_over {
+            return 0;
+        }
+        let monitors = self.row.legs.iter().filter(|leg| {
+            leg.is_monitor()
+                && leg.is_live()
+                && leg.want == strowger_core::call::DesiredLegState::Alert
+        });
+        monitors.count() + usize::from(self.row.is_ringing_first_party())
     }
 
     /// The leg with this id. One that has left the call and returned is there twice.

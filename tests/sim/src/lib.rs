@@ -52,6 +52,7 @@ mod admission;
 mod agreement;
 mod apply_faults;
 mod attendant;
+mod call_control;
 mod carrier;
 mod chance;
 mod channels;

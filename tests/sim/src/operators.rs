@@ -130,6 +130,9 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
         46..=54 if state.has_level(3) && world.plan.customers == 0 => {
             crate::follow_me::change(world)
         }
+        88..=99 if state.has_level(3) && world.plan.customers == 0 => {
+            crate::call_control::command(world, state)
+        }
         42..=44 => change_site(world, state),
         45 if state.has_level(3) => Some(Command::SipPasswordReset {
             tenant: site::tenant(),

@@ -33,7 +33,7 @@ impl World {
         };
         if let Action::Hangup { call } = action {
             self.checks.talks.hung_up.insert(*call);
-        } else if let Action::Transfer { call, .. } = action {
+        } else if let Action::Transfer { call, .. } | Action::Redirect { call, .. } = action {
             self.checks.talks.transferred.insert(*call);
         }
     }

@@ -1,6 +1,7 @@
 //! AMI from outside: access control, limits, attended transfers and failover.
 
 mod asterisk;
+mod call_control;
 mod client;
 mod feeds;
 

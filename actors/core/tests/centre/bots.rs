@@ -135,6 +135,10 @@ fn commands_transfer_and_hang_up_a_bots_caller() {
         assert_ne!(world.act(transfer("0123456")), Reply::Done);
         assert_eq!(world.act(transfer(to)), Reply::Done);
         assert_eq!(place(&world, call), expected);
+        let (mut world, call) = connected();
+        let to = to.to_owned();
+        assert_eq!(world.act(Action::Redirect { call, to }), Reply::Done);
+        assert_eq!(place(&world, call), expected);
     }
     let (mut world, call) = connected();
     report(&mut world, call, 1, BotStatus::Active);

@@ -13,6 +13,7 @@ mod blocklist;
 mod both_families;
 mod bots;
 mod breakers;
+mod call_control;
 mod call_data;
 mod callback;
 mod callback_hours;

@@ -130,6 +130,14 @@ enum Step {
         extension: u8,
         to: u8,
     },
+    /// A program calls a customer first, for this destination.
+    CustomerFirst {
+        to: u8,
+    },
+    Redirect {
+        call: u8,
+        to: u8,
+    },
     /// Somebody is added to a talk: the party that is asked, or one who is called.
     Add {
         call: u8,
@@ -208,6 +216,8 @@ fn step() -> impl Strategy<Value = Step> {
         1 => (any::<Option<bool>>(), 1..600_000u64)
             .prop_map(|(open, ms)| Step::Hours { open, ms }),
         2 => (1..=8u8, 0..12u8).prop_map(|(extension, to)| Step::Dial { extension, to }),
+        2 => (0..9u8).prop_map(|to| Step::CustomerFirst { to }),
+        3 => (any::<u8>(), 0..25u8).prop_map(|(call, to)| Step::Redirect { call, to }),
         2 => (any::<u8>(), 0..25u8).prop_map(|(call, to)| Step::Add { call, to }),
         2 => (any::<u8>(), 5..=8u8, 0..4u8)
             .prop_map(|(call, at, mode)| Step::Listen { call, at, mode }),
@@ -575,6 +585,30 @@ fn play(world: &mut World, step: &Step) {
             });
             if let Reply::Call { call, .. } = reply {
                 world.arrived.push(call);
+            }
+        }
+        Step::CustomerFirst { to } => {
+            let before = world.cdrs().len();
+            let wish = crate::call_control::customer_first(DIALLED[usize::from(to)]);
+            let reply = world.propose(Command::Dial {
+                id: String::new(),
+                tenant: crate::harness::tenant(),
+                wish,
+            });
+            if let Reply::Call { call, .. } = reply {
+                world.arrived.push(call);
+            } else {
+                let cdrs = world.cdrs();
+                world.refused += cdrs[before..]
+                    .iter()
+                    .filter(|cdr| cdr.legs.is_empty() && cdr.callback.is_none())
+                    .count();
+            }
+        }
+        Step::Redirect { call, to } => {
+            if let Some(call) = live_call(world, call) {
+                let to = DIALLED[usize::from(to)].to_string();
+                world.act(Action::Redirect { call, to });
             }
         }
         Step::Add { call, to } => {

@@ -8,9 +8,9 @@ const ID: &str = "added_reason";
 
 /// The verbs that change something, whatever their noun.
 const MUTATING: &str = "acknowledge activate add add-agent apply assign barge calibrate call cancel close comment complete \
-    confirm convert dial disable discard dismiss distribute dnd drain enable end erase extend follow follow-me forward hangup \
+    confirm convert dial disable discard dismiss distribute dnd drain dtmf enable end erase extend follow follow-me forward hangup \
     help-seen hold import install invite join keep lead link listen logout mark merge message note off offer on open park pause \
-    pending pin prefer prioritize readdress ready rebuild reconnect record recycle release remove remove-agent renew \
+    pending pin prefer prioritize readdress ready rebuild reconnect record recycle redirect release remove remove-agent renew \
     renew-admin reopen reply request resend reset reset-password reset-pin restart resume retire retry revoke rollback \
     rotate score secret send set sign-in sign-out snooze spam start step take-over transfer undo undrain unkeep whisper wrap-up";
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use strowger_api::{Action, LegAction};
 
-use super::channel::{Channel, bridged, live_channels};
-use super::message::Request;
+use super::channel::{ACCOUNT_CODE, Channel, bridged, live_channels};
+use super::message::{Request, boolean};
 use super::response::{Failure, Outcome, Response};
 use super::{Manager, unsupported};
 use crate::view::Call;
@@ -25,17 +25,46 @@ impl Manager {
         response.done("Channel Hungup")
     }
 
-    /// A blind transfer of the channel by its peer.
+    /// Redirects an unconnected caller. A connected channel is blind-transferred by its peer.
     pub(super) async fn redirect(&self, request: &Request, response: &mut Response) -> Outcome {
         unsupported(request, &["ExtraChannel"])?;
         let calls = self.session.calls();
         let channel = named(&calls, request)?;
         let peer = match *bridged(channel.call).as_slice() {
             [own, peer] | [peer, own] if own.leg.id == channel.leg.id => peer,
+            [] => {
+                let to = request
+                    .get("Exten")
+                    .ok_or("Exten not specified")?
+                    .to_owned();
+                let call = channel.call.id.to_string();
+                self.session
+                    .command(Action::CallRedirect { call, to })
+                    .await?;
+                return response.done("Redirect successful");
+            }
             _ => return Err("Redirect failed: the channel is not in a two-party call".into()),
         };
         self.transfer_by(peer, request, false).await?;
         response.done("Redirect successful")
+    }
+
+    pub(super) async fn play_dtmf(&self, request: &Request, response: &mut Response) -> Outcome {
+        let calls = self.session.calls();
+        let channel = named(&calls, request).map_err(|_| "Channel not found")?;
+        let digit = request.get("Digit").ok_or("No digit specified")?;
+        let duration = request.get("Duration").map(str::parse::<u32>).transpose();
+        let duration = duration.map_err(|_| "Could not convert Duration parameter")?;
+        let dtmf = Action::CallDtmf {
+            call: channel.call.id.to_string(),
+            digits: digit.chars().take(1).collect(),
+            leg: Some(channel.leg.id.to_string()),
+            // Asterisk's minimum, and our maximum.
+            duration_ms: duration.map(|ms| ms.clamp(100, 2_000)),
+            receive: request.get("Receive").and_then(boolean) == Some(true),
+        };
+        self.session.command(dtmf).await?;
+        response.done("DTMF successfully queued")
     }
 
     pub(super) async fn transfer(&self, request: &Request, consult: bool) -> Outcome {
@@ -95,6 +124,9 @@ impl Manager {
 
 /// The name in the call data. That belongs to the whole call, so the underscores that ask for inheritance are dropped.
 pub(super) fn stored_name(name: &str) -> Outcome<String> {
+    if name == "CHANNEL(accountcode)" {
+        return Ok(ACCOUNT_CODE.to_owned());
+    }
     if name.contains('(') && !name.starts_with("CDR(") {
         return Err(Failure(format!(
             "Dialplan function {name} is not supported"

@@ -56,6 +56,7 @@ const ACTIONS: [(&str, &str); 25] = [
     ("Originate", "Click-to-dial"),
     ("PJSIPShowEndpoints", "List extensions"),
     ("Ping", "Keepalive"),
+    ("PlayDTMF", "Send a DTMF digit"),
     ("QueueAdd", "Sign in or lend an agent"),
     ("QueuePause", "Set an agent to Not ready or Ready"),
     ("QueueRemove", "End a loan or sign out an agent"),
@@ -97,7 +98,14 @@ async fn converse(cti: Arc<Cti>, connection: &mut Connection) -> io::Result<()> 
     let Some(mut manager) = log_in(cti, connection, &mut input).await? else {
         return Ok(());
     };
-    loop {
+    let (mut is_reading, mut logoff) = (true, None);
+    // A synchronous Originate gets its response even if a Logoff or a half-close follows it.
+    while is_reading
+        || manager
+            .originates
+            .iter()
+            .any(|originate| !originate.is_async)
+    {
         let deadline = manager
             .originates
             .iter()
@@ -114,11 +122,15 @@ async fn converse(cti: Arc<Cti>, connection: &mut Connection) -> io::Result<()> 
                 manager.expire_originates().await;
                 continue;
             }
-            request = next_request(connection, &mut input) => {
-                let Some(request) = request? else { return Ok(()) };
+            request = next_request(connection, &mut input), if is_reading => {
+                let Some(request) = request? else {
+                    is_reading = false;
+                    continue;
+                };
                 let mut response = Response::for_request(&request);
                 if action(&request) == "logoff" {
-                    return log_off(connection, response).await;
+                    (is_reading, logoff) = (false, Some(response));
+                    continue;
                 }
                 if let Err(Failure(message)) = manager.execute(&request, &mut response).await {
                     response.error(message);
@@ -127,6 +139,10 @@ async fn converse(cti: Arc<Cti>, connection: &mut Connection) -> io::Result<()> 
             }
         };
         connection.write(output.as_bytes()).await?;
+    }
+    match logoff {
+        Some(response) => log_off(connection, response).await,
+        None => Ok(()),
     }
 }
 
@@ -224,6 +240,7 @@ impl Manager {
         match action(request).as_str() {
             "originate" => self.originate(request, response).await,
             "hangup" => self.hang_up(request, response).await,
+            "playdtmf" => self.play_dtmf(request, response).await,
             "redirect" => self.redirect(request, response).await,
             "blindtransfer" => self
                 .transfer(request, false)

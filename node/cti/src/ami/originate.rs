@@ -1,31 +1,54 @@
-//! Originate, as click-to-dial. Its result is known once the extension stops ringing.
+//! Originate: click-to-dial, a customer-first call or call monitoring. Its result is known once `Channel` stops ringing.
+
+mod dial_string;
+mod hints;
+mod spy;
 
 use std::time::Duration;
 
 use strowger_api::Action;
-use strowger_core::call::LegRole;
-use strowger_core::call::data::Variables;
+use strowger_core::call::{DesiredLegState, LegRole};
+use strowger_core::ids::Extension;
 use strowger_core::limits::EXTENSION_RING_MS;
+use strowger_platform::fault::code;
 use tokio::time::Instant;
 
-use super::call_actions::stored_name;
+use self::dial_string::{external_number, second_party};
+use self::hints::{Hints, split_caller_id};
+use super::Manager;
+use super::call_actions::all;
 use super::call_events::dial_status;
 use super::channel::{INTERNAL, channels, endpoint_in, or_unknown};
 use super::filter::Class;
 use super::message::{Request, boolean};
-use super::response::{Failure, Outcome, Response};
-use super::{Manager, unsupported};
+use super::response::{Outcome, Response};
 use crate::view::Call;
 
-/// An Originate whose extension is ringing.
+const QUEUED: &str = "Originate successfully queued";
+
+/// An Originate whose `Channel` is ringing.
 pub(super) struct Originate {
     call: String,
-    /// `None` once it has passed.
+    /// Below feature level 3, the session enforces `Timeout`. `None` once it has passed.
     pub(super) deadline: Option<Instant>,
-    is_async: bool,
-    /// `Channel`, `Context` and `Exten` of the request.
-    headers: [String; 3],
+    pub(super) is_async: bool,
+    is_spy: bool,
+    channel: String,
+    channel_id: String,
+    caller_id: Option<String>,
+    /// `Context` and `Exten`, or `Application` and `Data`.
+    destination: [(&'static str, String); 2],
     response: Response,
+}
+
+/// The `Reason` of an OriginateResponse: Asterisk's control frame types.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reason {
+    Failed = 0,
+    NoAnswer = 3,
+    Answered = 4,
+    Busy = 5,
+    Congestion = 8,
 }
 
 impl Manager {
@@ -34,45 +57,77 @@ impl Manager {
         request: &Request,
         response: &mut Response,
     ) -> Outcome {
-        unsupported(request, &["Application", "ChannelId", "OtherChannelId"])?;
-        let channel = request.get("Channel").ok_or("Channel not specified")?;
-        let to = request.get("Exten").ok_or("Extension does not exist.")?;
-        let timeout_ms: u64 = request
+        let mut originate = Originate::parse(request)?;
+        let timeout: i64 = request
             .get("Timeout")
             .unwrap_or("30000")
             .parse()
             .map_err(|_| "Invalid timeout")?;
-        let (data, auto_answer) = variables(request)?;
-        let dial = Action::CallDial {
-            extension: endpoint_in(channel).to_owned(),
+        let timeout_ms = u64::try_from(timeout)
+            .ok()
+            .filter(|ms| (1..EXTENSION_RING_MS).contains(ms));
+        let ringing = if originate.is_spy {
+            self.spy(request, endpoint_in(&originate.channel)).await?
+        } else if self.cti.context.has_level(3) {
+            Some(self.dial(request, &originate.channel, timeout_ms).await?)
+        } else {
+            originate.deadline = timeout_ms.map(|ms| Instant::now() + Duration::from_millis(ms));
+            Some(self.dial(request, &originate.channel, None).await?)
+        };
+        if originate.is_async {
+            response.done(QUEUED)?;
+        }
+        match ringing {
+            Some(call) => self.originates.push(Originate { call, ..originate }),
+            None => self.report_originate(originate, Reason::Answered, &mut response.text),
+        }
+        Ok(())
+    }
+
+    /// Returns the id of the new call.
+    async fn dial(
+        &self,
+        request: &Request,
+        channel: &str,
+        timeout_ms: Option<u64>,
+    ) -> Outcome<String> {
+        let (site, bearer) = (self.cti.context.site()?, self.session.principal()?);
+        let is_taken = |id: &str| all(&self.session.calls()).any(|live| live.unique_id() == id);
+        if request.get("ChannelId").is_some_and(is_taken) {
+            return Err("Originate failed: a live channel has this ChannelId".into());
+        }
+        let (customer, second) = (
+            external_number(&site, channel),
+            second_party(&site, request)?,
+        );
+        let (extension, to) = match customer {
+            Some(number) => (second.as_str(), number),
+            None => (endpoint_in(channel), second.as_str()),
+        };
+        let hints = Hints::parse(request);
+        let caller_id = hints.caller_ids.iter().rfind(|number| {
+            self.cti.context.has_level(3)
+                && bearer
+                    .permitted_caller_id(&site, &Extension::from(extension), number)
+                    .is_some()
+        });
+        let dial = |auto_answer| Action::CallDial {
+            extension: extension.to_owned(),
             to: to.to_owned(),
             auto_answer,
-            data,
-            caller_id: None,
-            customer_first: false,
-            timeout_ms: None,
+            data: hints.data.clone(),
+            caller_id: caller_id.cloned(),
+            customer_first: customer.is_some(),
+            timeout_ms,
         };
-        let call = self
-            .session
-            .command(dial)
-            .await?
-            .call
-            .ok_or("Originate failed")?;
-        let is_async = request.get("Async").and_then(boolean) == Some(true);
-        self.originates.push(Originate {
-            call,
-            deadline: (1..EXTENSION_RING_MS)
-                .contains(&timeout_ms)
-                .then(|| Instant::now() + Duration::from_millis(timeout_ms)),
-            is_async,
-            headers: [channel, request.get("Context").unwrap_or(INTERNAL), to].map(str::to_owned),
-            response: Response::for_request(request),
-        });
-        if is_async {
-            response.done(QUEUED)
-        } else {
-            Ok(())
-        }
+        let outcome = match self.session.command(dial(hints.auto_answer)).await {
+            // Without the grant, the phone rings normally.
+            Err(refused) if hints.auto_answer && refused.0.code == code::FORBIDDEN => {
+                self.session.command(dial(false)).await
+            }
+            outcome => outcome,
+        };
+        Ok(outcome?.call.ok_or("Originate failed")?)
     }
 
     /// Hangs up those whose `Timeout` has passed.
@@ -97,121 +152,114 @@ impl Manager {
         }
     }
 
-    /// Reports the result, if this session originated the call.
+    /// Reports the results of this session's Originates in a call.
     pub(super) fn finish_originate(&mut self, call: &Call, output: &mut String) {
-        let Some(index) = self
-            .originates
-            .iter()
-            .position(|originate| originate.call == call.id.to_string())
-        else {
-            return;
-        };
-        let Originate {
-            is_async,
-            headers: [channel, context, exten],
-            mut response,
-            ..
-        } = self.originates.swap_remove(index);
-        let first = channels(call).next();
-        let answered = first.filter(|first| first.row.role == LegRole::Caller);
-        if is_async {
-            // Asterisk's control frame types.
-            let reason = match first.map(dial_status) {
-                _ if answered.is_some() => 4,
-                Some("BUSY") => 5,
-                Some("CONGESTION") => 8,
-                Some("NOANSWER" | "CANCEL") => 3,
-                _ => 0,
+        for mut originate in std::mem::take(&mut self.originates) {
+            let reason = match originate.call == call.id.to_string() {
+                true if originate.is_spy => originate.spy_result(call),
+                true => Some(originate.take_dial_result(call)),
+                false => None,
             };
+            match reason {
+                Some(reason) => self.report_originate(originate, reason, output),
+                None => self.originates.push(originate),
+            }
+        }
+    }
+
+    fn report_originate(&self, originate: Originate, reason: Reason, output: &mut String) {
+        let (mut response, is_answered) = (originate.response, reason == Reason::Answered);
+        if originate.is_async {
+            let (name, number) =
+                split_caller_id(originate.caller_id.as_deref().unwrap_or_default());
+            let [first, second] = originate.destination;
             response
                 .begin("Event", "OriginateResponse")
                 .put("Privilege", Class::Call.privilege())
-                .put(
-                    "Response",
-                    if answered.is_some() {
-                        "Success"
-                    } else {
-                        "Failure"
-                    },
-                )
-                .put("Channel", answered.map_or(channel, |own| own.name()))
-                .put("Context", context)
-                .put("Exten", exten)
-                .put("Reason", reason)
-                .put(
-                    "Uniqueid",
-                    or_unknown(&answered.map(|own| own.unique_id()).unwrap_or_default()),
-                )
-                .put("CallerIDNum", &call.row.from.number)
-                .put(
-                    "CallerIDName",
-                    or_unknown(first.map_or("", |own| own.leg.name.as_str())),
-                );
-        } else if answered.is_some() {
+                .put("Response", if is_answered { "Success" } else { "Failure" })
+                .put("Channel", originate.channel)
+                .put(first.0, first.1)
+                .put(second.0, second.1)
+                .put("Reason", reason as u8)
+                .put("Uniqueid", or_unknown(&originate.channel_id))
+                .put("CallerIDNum", or_unknown(number))
+                .put("CallerIDName", or_unknown(name));
+        } else if is_answered {
             response.success().put("Message", QUEUED);
         } else {
             response.error("Originate failed");
         }
-        if !is_async || self.filters.passes(Class::Call, &response.text) {
+        if !originate.is_async || self.filters.passes(Class::Call, &response.text) {
             output.push_str(&response.text);
         }
     }
 }
 
-const QUEUED: &str = "Originate successfully queued";
+impl Originate {
+    fn parse(request: &Request) -> Outcome<Self> {
+        let application = request.get("Application");
+        let destination = match application {
+            Some(_) => [("Application", ""), ("Data", "")],
+            None => [("Context", INTERNAL), ("Exten", "")],
+        };
+        Ok(Self {
+            call: String::new(),
+            deadline: None,
+            is_async: request.get("Async").and_then(boolean) == Some(true),
+            is_spy: application.is_some_and(|name| {
+                name.eq_ignore_ascii_case("ChanSpy") || name.eq_ignore_ascii_case("ExtenSpy")
+            }),
+            channel: request
+                .get("Channel")
+                .ok_or("Channel not specified")?
+                .to_owned(),
+            channel_id: request.get("ChannelId").unwrap_or_default().to_owned(),
+            caller_id: request.get("CallerID").map(str::to_owned),
+            destination: destination
+                .map(|(name, default)| (name, request.get(name).unwrap_or(default).to_owned())),
+            response: Response::for_request(request),
+        })
+    }
 
-/// The call data in the `Variable` headers, and whether one of them asks for auto-answer.
-fn variables(request: &Request) -> Outcome<(Variables, bool)> {
-    let (mut data, mut auto_answer) = (Variables::new(), false);
-    for assignment in request.all("Variable").flat_map(assignments) {
-        let (name, value) = assignment
-            .split_once('=')
-            .ok_or_else(|| Failure(format!("Invalid variable {assignment}: use NAME=VALUE")))?;
-        let name = name.trim();
-        if (name.contains("PJSIP_HEADER(") || name.contains("SIPADDHEADER"))
-            && value.to_ascii_lowercase().contains("answer")
-        {
-            auto_answer = true;
-        } else if !value.is_empty()
-            && !name.starts_with("CALLERID(")
-            && !name.starts_with("CONNECTEDLINE(")
-        {
-            data.insert(stored_name(name)?, value.to_owned());
+    /// Also notes the channel that answered.
+    fn take_dial_result(&mut self, call: &Call) -> Reason {
+        let Some(first) = channels(call).next() else {
+            return Reason::Failed;
+        };
+        self.caller_id
+            .get_or_insert_with(|| format!("{} <{}>", first.leg.name, call.row.from.number));
+        if first.row.role == LegRole::Caller || call.row.callee().is_some() {
+            (self.channel, self.channel_id) = (first.name(), first.unique_id());
+            return Reason::Answered;
+        }
+        // After a trunk failover, the last attempt has the result.
+        let last = channels(call)
+            .last()
+            .filter(|_| call.row.is_customer_first());
+        match dial_status(last.unwrap_or(first)) {
+            "BUSY" => Reason::Busy,
+            "CONGESTION" => Reason::Congestion,
+            "NOANSWER" | "CANCEL" => Reason::NoAnswer,
+            _ => Reason::Failed,
         }
     }
-    Ok((data, auto_answer))
-}
 
-/// Splits at commas outside brackets and quotes, and removes the quotes and backslash escapes.
-fn assignments(header: &str) -> Vec<String> {
-    let (mut parts, mut part) = (Vec::new(), String::new());
-    let (mut letters, mut depth, mut is_quoted) = (header.chars(), 0_i32, false);
-    while let Some(letter) = letters.next() {
-        match letter {
-            '\\' => part.extend(letters.next()),
-            '"' => is_quoted = !is_quoted,
-            ',' if depth <= 0 && !is_quoted => parts.push(std::mem::take(&mut part)),
-            _ => {
-                depth +=
-                    i32::from(matches!(letter, '(' | '[')) - i32::from(matches!(letter, ')' | ']'));
-                part.push(letter);
-            }
+    /// `None` while the supervisor's phone rings.
+    fn spy_result(&self, call: &Call) -> Option<Reason> {
+        let at = endpoint_in(&self.channel);
+        let has_leg = |want: DesiredLegState| {
+            let mut live = call
+                .row
+                .legs
+                .iter()
+                .filter(|leg| leg.is_live() && !call.is_over);
+            live.any(|leg| {
+                leg.want == want && matches!(&leg.role, LegRole::Supervisor(own) | LegRole::Extension(own) if own.as_str() == at)
+            })
+        };
+        if has_leg(DesiredLegState::Answer) {
+            return Some(Reason::Answered);
         }
-    }
-    parts.push(part);
-    parts.retain(|part| !part.is_empty());
-    parts
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn commas_separate_variables_unless_protected() {
-        assert_eq!(
-            assignments(r#"a=1|2,F(add,X)=y,b="3,4",c=5\,6,"#),
-            ["a=1|2", "F(add,X)=y", "b=3,4", "c=5,6"]
-        );
+        (!has_leg(DesiredLegState::Alert)).then_some(Reason::NoAnswer)
     }
 }

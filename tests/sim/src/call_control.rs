@@ -1,0 +1,50 @@
+//! A CRM redirects callers, sends DTMF and places customer-first calls.
+
+use strowger_core::call::control::DtmfSequence;
+use strowger_core::state::State;
+use strowger_core::state::command::{Action, Command, Dial};
+
+use crate::operators::act;
+use crate::site;
+use crate::world::World;
+
+/// One command, which may race with an answer or a failover.
+pub fn command(world: &mut World, state: &State) -> Option<Command> {
+    let to = *world.chance.pick(&["1001", "4001", "4003"])?;
+    let unconnected = state
+        .calls
+        .values()
+        .filter(|call| call.is_waiting() || call.is_ringing());
+    let calls: Vec<_> = unconnected.map(|call| call.id).collect();
+    match (
+        world.chance.within(0, 3),
+        world.chance.pick(&calls).copied(),
+    ) {
+        (0 | 1, Some(call)) => act(Action::Redirect {
+            call,
+            to: to.to_owned(),
+        }),
+        (2, Some(call)) => {
+            let sequence = DtmfSequence {
+                digits: "1w2".to_owned(),
+                duration_ms: 100,
+                is_received: false,
+            };
+            act(Action::SendDtmf {
+                call,
+                leg: None,
+                sequence,
+                agent: None,
+            })
+        }
+        _ => {
+            let mut wish = Dial::new(to.into(), "0770".to_owned());
+            wish.options.customer_first = true;
+            Some(Command::Dial {
+                id: String::new(),
+                tenant: site::tenant(),
+                wish,
+            })
+        }
+    }
+}
