@@ -256,6 +256,10 @@ tables! {
     ClientStorage = 141, "client_storage";
     /// Attempts, claims and dead letters of jobs, by kind, target and item.
     Job = 160, "job";
+    /// API requests with an idempotency key, oldest first.
+    Idempotency = 202, "idempotency";
+    /// Their ids, by key and by author.
+    IdempotencyIndex = 203, "idempotency_index";
 }
 
 impl Table {

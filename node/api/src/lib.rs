@@ -28,6 +28,7 @@ mod faxes;
 mod figures;
 mod follow_me;
 mod hours;
+mod idempotency;
 mod import_runs;
 mod imports;
 mod jobs;
@@ -128,6 +129,10 @@ pub use self::figures::{
 };
 pub use self::follow_me::FollowMe;
 pub use self::hours::{Hours, HoursDay, HoursTime};
+pub use self::idempotency::{
+    IDEMPOTENCY_KEY_BYTES, IDEMPOTENCY_KEY_HEADER, IDEMPOTENCY_WINDOW_HEADER,
+    IDEMPOTENT_REPLAYED_HEADER,
+};
 pub use self::import_runs::{ImportRun, SparedRow};
 pub use self::imports::ImportCheck;
 pub use self::jobs::{Job, JobFilter, JobQueue, JobsChanged};

@@ -347,6 +347,10 @@ pub mod code {
     pub const NAME_HAS_DATA: &str = "SW0490";
     /// The user is disabled.
     pub const USER_DISABLED: &str = "SW0491";
+    /// An idempotency key was sent with a different request.
+    pub const IDEMPOTENCY_KEY_REUSED: &str = "SW1278";
+    /// A repeated request has already run, but its response cannot be reproduced.
+    pub const IDEMPOTENT_RESPONSE_GONE: &str = "SW1279";
     /// A user was changed or re-created after the caller read it.
     pub const USER_CHANGED: &str = "SW1265";
     /// The last administrator cannot give up that role.

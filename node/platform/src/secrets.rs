@@ -107,6 +107,11 @@ pub struct SealKey(XChaCha20Poly1305);
 const SEAL_KEY_PREFIX: &str = "swk1.";
 
 impl SealKey {
+    /// A key from derived key material.
+    pub fn from_bytes(key: [u8; 32]) -> Self {
+        Self(XChaCha20Poly1305::new(&key.into()))
+    }
+
     /// Reads the text of a key: `swk1.` and 64 hexadecimal digits.
     pub fn parse(text: &str) -> Option<Self> {
         let mut key = [0; 32];

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use crate::crm::customers::read_blocking;
 use crate::error::ApiError;
 use crate::security::principal::with_author;
-use crate::{NodeContext, limits};
+use crate::{NodeContext, idempotency, limits};
 
 /// Letters of a command id or of a reason.
 pub const WORDS_MAX: usize = 128;
@@ -30,6 +30,21 @@ pub async fn commit(
     command: &Command,
     deadline: Duration,
 ) -> Result<Reply, ApiError> {
+    let reply = propose(context, command, deadline).await;
+    idempotency::record_reply(command, reply.as_ref().ok());
+    match reply? {
+        Reply::Refused(refusal) => Err(ApiError::from_rejection(&refusal)),
+        // This only stops the handler: the client gets the other execution's response.
+        Reply::KeyTaken { .. } => Err(outcome_unknown()),
+        reply => Ok(reply),
+    }
+}
+
+async fn propose(
+    context: &NodeContext,
+    command: &Command,
+    deadline: Duration,
+) -> Result<Reply, ApiError> {
     context.require_quorum().await?;
     let command = with_author(command);
     let reply = tokio::select! {
@@ -38,7 +53,6 @@ pub async fn commit(
         () = context.until_quorum_lost() => return Err(outcome_unknown()),
     };
     match reply {
-        Ok(Reply::Refused(refusal)) => Err(ApiError::from_rejection(&refusal)),
         Ok(reply) => Ok(reply),
         Err(CommandError::NoQuorum) => Err(ApiError::no_quorum()),
         Err(CommandError::Quarantined(index)) => Err(ApiError::new(

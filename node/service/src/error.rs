@@ -162,7 +162,8 @@ impl ApiError {
             | code::DISK_FULL
             | code::ARCHIVE => StatusCode::SERVICE_UNAVAILABLE,
             code::USER_CHANGED | code::LAST_ADMIN => StatusCode::CONFLICT,
-            code::ATTACHMENT_LOST => StatusCode::GONE,
+            code::IDEMPOTENCY_KEY_REUSED => StatusCode::UNPROCESSABLE_ENTITY,
+            code::ATTACHMENT_LOST | code::IDEMPOTENT_RESPONSE_GONE => StatusCode::GONE,
             code::CHAT_PICTURE => StatusCode::BAD_REQUEST,
             code::MESSAGE_LIMIT => StatusCode::PAYLOAD_TOO_LARGE,
             code::SITE_ADDRESS => StatusCode::UNPROCESSABLE_ENTITY,

@@ -11,6 +11,7 @@ pub mod crm;
 pub mod desktop;
 pub mod error;
 pub mod filters;
+pub mod idempotency;
 pub mod limits;
 pub mod named;
 pub mod operations;

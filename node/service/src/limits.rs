@@ -113,6 +113,15 @@ pub const READY_LAG_MAX: u64 = 1_000;
 /// result is read here.
 pub const APPLY_WAIT: Duration = Duration::from_secs(2);
 
+/// How long a retry waits for the response of an unfinished request before it resumes that request itself.
+pub const IDEMPOTENCY_GRACE: Duration = Duration::from_millis(500);
+
+/// How long a response waits to be stored under its idempotency key. Then it is sent anyway.
+pub const IDEMPOTENCY_COMPLETE: Duration = Duration::from_secs(2);
+
+/// How often a request rereads its key after a concurrent retry got ahead. Then its outcome is unknown.
+pub const IDEMPOTENCY_ATTEMPTS: usize = 4;
+
 /// How often a node checks whether newcomers have started.
 pub const NEWCOMER_LOOK: Duration = Duration::from_secs(5);
 

@@ -600,6 +600,7 @@ async fn a_token_and_its_stream_end_in_time() {
         on: String::new(),
         command: Box::new(create),
         reason: None,
+        idempotency: None,
     });
     let made = bench.context.commands.propose(&given, PATIENCE).await;
     let Ok(Reply::Token { token: id, .. }) = made else {

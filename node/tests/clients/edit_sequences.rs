@@ -227,6 +227,7 @@ impl Run {
             on: String::new(),
             command,
             reason: None,
+            idempotency: None,
         };
         assert_eq!(
             self.world.propose(Command::Given(given)),

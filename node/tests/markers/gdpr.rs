@@ -56,6 +56,8 @@ async fn every_table_holds_what_it_declares() {
             (PersonalData::None, None) | (_, Some(_)) => {}
             // A row of IDs or hashes has no room for a marker, but leads to a planted parent.
             (PersonalData::Derived, None) if has_client => {}
+            // Encrypted; the idempotency tests erase it.
+            (PersonalData::Derived, None) if table == Table::Idempotency => {}
             // These hashes span clients and outlive their tasks, so they have no parent.
             (PersonalData::Derived, None)
                 if table == Table::AttemptLog && rows().next().is_some() => {}

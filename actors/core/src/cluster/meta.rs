@@ -61,4 +61,7 @@ pub struct MetaRow {
     /// The timers of service addresses outside their preferred zone.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub failbacks: Failbacks,
+    /// When feature level 3 became active. Idempotency keys sent before that were ignored.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub level_3_at: Option<TimeMs>,
 }

@@ -19,6 +19,7 @@ use crate::ids::{CustomerId, Extension, TenantId};
 use crate::number::E164;
 use crate::operations::dead_letter::{DeadLetterRow, Delivery};
 use crate::operations::event::{EventRow, Value};
+use crate::operations::idempotency::IdempotencyRow;
 use crate::operations::job::JobRow;
 use crate::outbound::campaign::CampaignRow;
 use crate::outbound::task::Task;
@@ -173,6 +174,16 @@ impl<'a> SubjectScanner<'a> {
             Some(row) => ErasureAction::Becomes(encode_row(&row)),
             None => trace,
         }
+    }
+
+    /// The key and its steps stay, so that a late retry cannot create the person again.
+    pub(crate) fn redact_keyed_request(&self, row: &IdempotencyRow) -> Option<IdempotencyRow> {
+        let mut redacted = row.clone();
+        redacted.drop_personal_payloads();
+        for step in &mut redacted.steps {
+            step.reply.take_if(|reply| reply.mentions(self.person));
+        }
+        (redacted != *row).then_some(redacted)
     }
 
     /// A third party's conversation without its link to the customer.

@@ -34,6 +34,8 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("AttachmentRow.hash", 3),
     ("AuditRow.reason", 3),
     ("Given.reason", 3),
+    ("Given.idempotency", 3),
+    ("MetaRow.level_3_at", 3),
     ("Binding.token", 3),
     ("BotReport.error", 3),
     ("CallArrived.received_at", 3),
@@ -504,7 +506,7 @@ variants! {
            OutageEnd Target SyntheticDay Fax Conversation WebCallback SecretSet DeadLetters Alarms
            AgentLoan Acknowledge RecordingArchived Transcript TrainingCall ArchivePurged;
         3: BotRecovered ClockStep ConfirmDate Jobs NodeRepair RestoreHold SipPasswordReset
-           VoicemailPinReset VoicemailScreened;
+           VoicemailPinReset VoicemailScreened CompleteRequest;
     }
     crate::state::command::SyncUpdate as CopyNote { 1: Wanted Failed; }
     crate::state::command::CrmChange as CrmChange {
@@ -530,7 +532,7 @@ variants! {
         1: Done Call CallRefused Registered Site Refused Customer Import More Token AdminRenewed
            Phones PhoneSettings Record Case Task Erasure;
         2: Conversation Review;
-        3: Jobs UndoStarted;
+        3: Jobs KeyTaken UndoStarted;
     }
     crate::state::command::TaskChange as TaskChange {
         1: Next Add List Drop Again Pause OptOut OptIn;

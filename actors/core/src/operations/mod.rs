@@ -5,6 +5,7 @@ pub mod condition;
 pub mod dead_letter;
 pub mod event;
 pub mod event_types;
+pub mod idempotency;
 pub mod job;
 pub mod progress;
 pub mod quarantine;

@@ -43,6 +43,7 @@ use crate::number::E164;
 use crate::operations::alarm::AcknowledgementRow;
 use crate::operations::condition::NodeAlarm;
 use crate::operations::dead_letter::DeadLetterChange;
+use crate::operations::idempotency::{KeyedResponse, KeyedStep};
 use crate::operations::job::{JobChange, QueueId};
 use crate::operations::progress::JobCursor;
 use crate::pbx::blocklist::BlockRow;
@@ -478,6 +479,8 @@ pub enum Command {
     },
     /// A probe has found this voice bot working, which allows a trial call.
     BotRecovered(TenantId, String),
+    /// Stores the response to a request with an idempotency key.
+    CompleteRequest(Box<KeyedResponse>),
 }
 
 impl Command {
@@ -507,6 +510,9 @@ pub struct AuthoredCommand {
     /// The author's reason for the change.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub reason: Option<String>,
+    /// Set if the request has an idempotency key.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub idempotency: Option<Box<KeyedStep>>,
 }
 
 /// Failed logins of one source.
@@ -879,6 +885,11 @@ pub enum Reply {
         /// How many.
         changed: u64,
         /// The log index, for which the proposer's node waits.
+        index: u64,
+    },
+    /// Another execution holds the idempotency key, or has completed the request. Nothing was changed.
+    KeyTaken {
+        /// The log index from which the key's row shows that.
         index: u64,
     },
 }

@@ -100,7 +100,7 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> Declaration<R, K> {
     /// Whether a row belongs to a person.
     pub fn is_owned_by(&self, person: &SubjectScanner<'_>, at: &Context<'_>, row: &R) -> bool {
         match self.subject {
-            Subject::None | Subject::Derived | Subject::Mentioned(_) => false,
+            Subject::None | Subject::Derived | Subject::Mentioned(_) | Subject::Cached(_) => false,
             Subject::Own(identity, _) => {
                 person.is_subject(at.rows, self.table, &identity(at, row), &|| {
                     self.client_of(at, row)
@@ -154,7 +154,7 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
     fn personal_data(&self) -> PersonalData {
         match self.subject {
             Subject::None => PersonalData::None,
-            Subject::Derived => PersonalData::Derived,
+            Subject::Derived | Subject::Cached(_) => PersonalData::Derived,
             Subject::Own(_, Erasure::Keep) | Subject::Inherited(Erasure::Keep) => {
                 PersonalData::Retained
             }

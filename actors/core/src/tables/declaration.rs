@@ -83,6 +83,8 @@ pub enum Subject<R> {
     Inherited(Erasure<R>),
     /// The row is nobody's, but may mention anybody.
     Mentioned(Erasure<R>),
+    /// A short-lived copy of other rows. An erasure searches it, but exports and receipts omit it.
+    Cached(Erasure<R>),
 }
 
 /// What an erasure does with a table.
@@ -150,7 +152,8 @@ impl<R, K> Declaration<R, K> {
             Subject::None | Subject::Derived => None,
             Subject::Own(_, erasure)
             | Subject::Inherited(erasure)
-            | Subject::Mentioned(erasure) => Some(erasure),
+            | Subject::Mentioned(erasure)
+            | Subject::Cached(erasure) => Some(erasure),
         }
     }
 }

@@ -16,6 +16,7 @@ use crate::operations::alarm::AcknowledgementRow;
 use crate::operations::condition::NodeAlarm;
 use crate::operations::dead_letter::{DeadLetterRow, Delivery};
 use crate::operations::event::{EventRow, Value, event_position};
+use crate::operations::idempotency::{IdempotencyRow, live_index_entries};
 use crate::operations::job::{JobQueueRow, JobRow, QueueId};
 use crate::operations::progress::{ClusterJob, JobCursor};
 use crate::operations::quarantine::QuarantineRow;
@@ -41,6 +42,8 @@ register! {
     REMOVED<RemovedRow, u64> in removed,
     TIMER,
     REPLY,
+    IDEMPOTENCY,
+    IDEMPOTENCY_INDEX,
     EVENT,
     AUDIT,
     DEAD_LETTER<DeadLetterRow, u64> in dead_letters,
@@ -148,6 +151,32 @@ pub const REPLY: Declaration<()> = Declaration {
     subject: Subject::Derived,
     parent: None,
     retention: Retention::Until("replaced"),
+};
+
+pub const IDEMPOTENCY: Declaration<IdempotencyRow> = Declaration {
+    table: Table::Idempotency,
+    level: 3,
+    contents: "Encrypted responses to requests with an idempotency key",
+    key: Key::Disk(|row| row.id.to_be_bytes().to_vec()),
+    client: Client::None,
+    subject: Subject::Cached(Erasure::Edit(|person, row| {
+        person.redact_keyed_request(row)
+    })),
+    parent: None,
+    retention: Retention::AppendOnly(Period::Fixed(limits::IDEMPOTENCY_MS), |age, row| {
+        age.since(None, Some(row.id), row.at)
+    }),
+};
+
+pub const IDEMPOTENCY_INDEX: Declaration<[u8; 8]> = Declaration {
+    table: Table::IdempotencyIndex,
+    level: 3,
+    contents: "The index of idempotency keys",
+    key: Key::Raw(|_, id| id.try_into().ok()),
+    client: Client::None,
+    subject: Subject::None,
+    parent: Some(|_, id| Some((Table::Idempotency, id.to_vec()))),
+    retention: Retention::Cascade(&[(Table::Idempotency, live_index_entries)]),
 };
 
 pub const EVENT: Declaration<EventRow> = Declaration {

@@ -46,6 +46,7 @@ fn give(world: &mut World, author: Author, command: Command) -> Reply {
         on: String::new(),
         command: Box::new(command),
         reason: None,
+        idempotency: None,
     }))
 }
 
@@ -137,6 +138,7 @@ fn revoked_token_gives_no_command_from_its_revocation_on() {
         on: String::new(),
         command: Box::new(pause("amy")),
         reason: None,
+        idempotency: None,
     });
     let replies = world.propose_all(&[revoke.clone(), late]);
     assert_eq!(
@@ -192,6 +194,7 @@ fn a_level_cannot_be_raised_by_a_person() {
         on: String::new(),
         command: Box::new(Command::Tick),
         reason: None,
+        idempotency: None,
     });
     for command in [Command::Raise { level: 1 }, inner] {
         let reply = give(&mut world, ADMIN, command);
@@ -275,6 +278,7 @@ fn audit_trail_is_kept_as_long_as_records() {
         on: "x".repeat(10 * AUDIT_TEXT_BYTES),
         command: Box::new(Command::Tick),
         reason: None,
+        idempotency: None,
     });
     world.propose(long);
     let entry = trail(&world).pop().expect("noted");

@@ -220,6 +220,7 @@ fn no_row_names_somebody_who_was_erased() {
             change: edit,
         }),
         reason: None,
+        idempotency: None,
     }));
     let sold = RecordContent {
         kind: "purchase".into(),

@@ -88,6 +88,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "desktop/rules/outcomes",
             "ivr/rules/lookups",
             "operations/rules/alarms",
+            "operations/rules/idempotency",
             "operations/rules/job_rows",
             "operations/rules/progress",
             "outbound/rules/call_list",

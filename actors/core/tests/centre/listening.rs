@@ -79,6 +79,7 @@ fn give(world: &mut World, author: Author, action: Action) -> Reply {
         on: String::new(),
         command: Box::new(act),
         reason: None,
+        idempotency: None,
     }))
 }
 

@@ -308,6 +308,7 @@ fn last_note_holds_and_fills_no_trail() {
                 action: noted(call, text),
             }),
             reason: None,
+            idempotency: None,
         });
         assert_eq!(world.propose(given), Reply::Done);
     };

@@ -120,6 +120,7 @@ fn history_says_what_a_customer_was_and_who_wrote_it() {
         on: "lee".to_owned(),
         command: Box::new(command),
         reason: None,
+        idempotency: None,
     }));
     let all = history(&world, &HistorySubject::Customer("lee".into()));
     let told: Vec<_> = all.iter().map(|one| (one.number, one.by.label())).collect();

@@ -121,6 +121,7 @@ fn give(world: &mut World, author: Author, change: ReviewChange) -> Option<Revie
         on: String::new(),
         command,
         reason: None,
+        idempotency: None,
     })) {
         Reply::Review(id) => Some(id),
         _ => None,

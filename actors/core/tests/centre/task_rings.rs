@@ -84,6 +84,7 @@ fn only_the_agent_who_asks_need_not_pick_up() {
             on: String::new(),
             command: Box::new(next(false)),
             reason: None,
+            idempotency: None,
         }));
         let call = world.row(call_of(&reply));
         assert_eq!(call.requests_auto_answer(), answers, "{role:?}");

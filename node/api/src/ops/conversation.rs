@@ -58,7 +58,7 @@ operations! {
         "interaction command" [Queues, No, Own], Message + Essential, errors [400, 404, 409];
     /// Shows or hides the typing indicator in the visitor's chat widget. Other channels ignore it.
     interaction_typing(id): PUT "/v1/interactions/{id}/typing" body(ChatTyping) -> ChatTyping,
-        "interaction typing" [Queues, No, Own], Message + Essential, errors [404], ui [Hidden];
+        "interaction typing" [Queues, No, Own], Message + Essential + Repeatable, errors [404], ui [Hidden];
     /// Applies commands to several conversations, with a result for each.
     interaction_bulk(): POST "/v1/interaction-commands" body(ConversationBulk) -> [ConversationBulkResult],
         "interaction command" [Queues, No, Own], Message + Essential, errors [400], ui [Hidden];

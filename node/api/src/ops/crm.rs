@@ -39,7 +39,7 @@ operations! {
         "customer import" [All, No, No], Import, errors [400, 409, 503], ui [Hidden];
     /// Validates rows without storing them, and returns the invalid ones.
     import_check(): POST "/v1/imports/check" body(ImportCheck) -> [CustomerReject],
-        "import check" [Queues, No, No], Import, errors [400], ui [Hidden];
+        "import check" [Queues, No, No], Import + Repeatable, errors [400], ui [Hidden];
     /// Lists running and finished imports.
     import_batch_list(): GET "/v1/imports" -> [CustomerImport],
         "imports of customers" [All, No, No], Standard,

@@ -158,6 +158,8 @@ pub enum Flag {
     Unlisted,
     /// The role `user` may use it for its own extension. That role is denied everything else.
     Portal,
+    /// Not a `GET`, but safe to repeat, so it ignores `Idempotency-Key`.
+    Repeatable,
 }
 
 /// The body of a request or response.

@@ -29,7 +29,7 @@ operations! {
     /// Issues SIP credentials for the WebRTC softphone on the agent's or portal user's extension. They expire after a
     /// few minutes, or with the access token if sooner. The desktop renews them automatically.
     agent_phone(): POST "/v1/desk/phone" -> DeskPhone,
-        "agent phone" [No, No, Own], Standard + Essential + Portal, errors [400, 409];
+        "agent phone" [No, No, Own], Standard + Essential + Portal + Repeatable, errors [400, 409];
     /// Searches the FAQ, best match first. Phone numbers in answers are not masked: they are meant for callers and must
     /// survive export and re-import.
     faq_list(): GET "/v1/faq" query(FaqQuery) -> [Faq],

@@ -30,7 +30,7 @@ operations! {
         "task import" [Queues, No, No], Import, errors [400, 404, 409, 503], ui [Hidden];
     /// Returns the result that each upload of an import would have. Nothing is stored.
     task_preview(name): POST "/v1/campaigns/{name}/import-preview" body(TaskPreview) -> [TasksImported],
-        "task import preview" [Queues, No, No], Import, errors [400, 404, 409], ui [Hidden];
+        "task import preview" [Queues, No, No], Import + Repeatable, errors [400, 404, 409], ui [Hidden];
     /// Lists lead lists, by campaign and then oldest first.
     list_list(): GET "/v1/lists" query(LeadListQuery) -> [LeadList],
         "list list" [Queues, Queues, No], Standard, errors [404, 409],

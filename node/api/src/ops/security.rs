@@ -72,13 +72,13 @@ operations! {
         "session permissions" [Yes, Yes, Yes], Account, ui [Hidden];
     /// Returns the session cookie as a bearer token, with which a page fails over to other nodes' addresses.
     session_token(): POST "/v1/session/token" -> SessionToken,
-        "session token" [Yes, Yes, Yes], Account + Essential + Portal, errors [400], ui [Hidden];
+        "session token" [Yes, Yes, Yes], Account + Essential + Portal + Repeatable, errors [400], ui [Hidden];
     /// Changes the user's password, and ends the user's other sessions.
     account_password(): PUT "/v1/session/password" body(PasswordChange) -> _,
         "account password" [Yes, Yes, Yes], Account + Essential + Portal, errors [400], ui [Hidden];
     /// Generates a TOTP key, which `PUT` then enables.
     account_totp_key(): POST "/v1/session/totp" -> TotpKey,
-        "account totp" [Yes, Yes, Yes], Account + Essential + Portal, errors [400], ui [Hidden];
+        "account totp" [Yes, Yes, Yes], Account + Essential + Portal + Repeatable, errors [400], ui [Hidden];
     /// Enables or disables TOTP, and ends the user's other sessions.
     account_totp(): PUT "/v1/session/totp" body(TotpChange) -> _,
         "account totp" [Yes, Yes, Yes], Account + Essential + Portal, errors [400], ui [Hidden];
@@ -87,7 +87,7 @@ operations! {
         "account pin" [No, No, Own], Account + Essential, errors [400];
     /// Signs the agent out, ends the session and clears its cookie. An access token stays valid.
     logout(): POST "/v1/logout" -> _,
-        "logout" [Yes, Yes, Yes], Account + Essential + Portal, errors [503], ui [Hidden];
+        "logout" [Yes, Yes, Yes], Account + Essential + Portal + Repeatable, errors [503], ui [Hidden];
     /// Creates an access token. The secret is returned only once, in this response.
     token_create(): POST "/v1/tokens" body(TokenRequest) -> NewToken,
         "token create" [ClientAdmin, No, No], Standard, errors [400, 404, 409],

@@ -15,7 +15,7 @@ operations! {
         "site show" [No, No, No], Standard, errors [404, 503];
     /// Validates and summarises a site file without applying it.
     site_check(): POST "/v1/site/check" body(SiteUpload) -> SiteReport,
-        "site check" [No, No, No], Upload + Essential;
+        "site check" [No, No, No], Upload + Essential + Repeatable;
     /// Lists the site file sections that the token may edit.
     site_sections(): GET "/v1/site/sections" -> [SiteSection],
         "site get" [Queues, No, No], Standard;

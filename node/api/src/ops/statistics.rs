@@ -42,7 +42,7 @@ operations! {
     ///
     /// The login must see all data unmasked. A result over the size limit is an error, and is never truncated.
     sql_query(): POST "/v1/query" body(SqlQuery) -> QueryResult,
-        "query" [All, No, No], Untimed, errors [400, 422, 503], ui [Title("SQL query")];
+        "query" [All, No, No], Untimed + Repeatable, errors [400, 422, 503], ui [Title("SQL query")];
     /// Lists the tables and columns of the reporting database.
     sql_schema(): GET "/v1/query/schema" query(SqlSchemaQuery) -> [SqlTable],
         "query schema" [All, No, No], Standard, errors [404], ui [Title("SQL tables")];

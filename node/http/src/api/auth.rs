@@ -17,10 +17,12 @@ use strowger_core::site::PrivacyLevel;
 use strowger_platform::masking::Mask;
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
+use strowger_service::idempotency::window_ms;
 use strowger_service::security::principal::{
     AuditedAction, Principal, unauthorized, with_principal,
 };
 
+use super::idempotency;
 use super::listen::{ConnectionAuth, Peer};
 use super::security::login;
 
@@ -43,6 +45,7 @@ pub async fn admit(
     };
     let is_without = presented.is_none();
     let bearer = presented.and_then(|token| context.authenticate(token));
+    let secret = presented.unwrap_or_default().to_owned();
     if let Some(bearer) = &bearer
         && let Some(connection) = request.extensions().get::<ConnectionAuth>()
     {
@@ -73,10 +76,17 @@ pub async fn admit(
             .at_most(less)
             .hiding_content(bearer.mask.hides_content()),
     };
-    let answer = match permit(&context, &bearer, &mut request).await {
-        Ok(deed) => with_principal(bearer, deed, next.run(request)).await,
-        Err(refused) => refused.into_response(),
+    let (deed, handler) = match permit(&context, &bearer, &mut request).await {
+        Ok(deed) => (deed, Ok(next)),
+        Err(ApiError(refused)) => (AuditedAction::default(), Err(refused)),
     };
+    let serving = idempotency::serve(&context, (bearer.author, &secret), request, handler);
+    let mut answer = with_principal(bearer, deed, serving).await.into_response();
+    if let Some(ms) = window_ms(&context) {
+        answer
+            .headers_mut()
+            .insert(strowger_api::IDEMPOTENCY_WINDOW_HEADER, ms.into());
+    }
     mask.mask_response(answer).await
 }
 

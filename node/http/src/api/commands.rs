@@ -11,6 +11,7 @@ use strowger_core::state::command::{Action, Command};
 use strowger_core::time::TimeMs;
 use strowger_service::commit::WORDS_MAX;
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency;
 use strowger_service::reader::{Reader, Unscoped};
 
 use super::acd::board::permit_callback;
@@ -37,6 +38,10 @@ pub async fn command(
             "use 1 to 128 characters",
         ));
     }
+    idempotency::prepare_response(&api::CommandOutcome {
+        later: begins_later(&reader, &action),
+        ..done(id.clone()).0
+    });
     execute(reader, id, action).await
 }
 

@@ -19,6 +19,7 @@ mod demo;
 mod desktop;
 mod embed;
 mod fax;
+mod idempotency;
 mod ivr;
 mod listen;
 pub mod local;

@@ -69,6 +69,7 @@ fn describe(operation: &Operation, components: &mut Components) -> Value {
     }
     let query = operation.query.iter().flat_map(|query| query());
     parameters.extend(query.map(|parameter| json!(parameter)));
+    parameters.extend(operation.takes_idempotency_key().then(idempotency_key));
     if !parameters.is_empty() {
         entry["parameters"] = json!(parameters);
     }
@@ -96,6 +97,15 @@ fn describe(operation: &Operation, components: &mut Components) -> Value {
         entry["security"] = json!([{}]);
     }
     entry
+}
+
+fn idempotency_key() -> Value {
+    json!({
+        "name": "Idempotency-Key", "in": "header", "required": false,
+        "schema": {"type": "string", "minLength": 1, "maxLength": strowger_api::IDEMPOTENCY_KEY_BYTES},
+        "description": "A unique value, such as a UUID. For 24 hours, a retry on any node returns the first response, \
+            with `Idempotent-Replayed: true`. The same key with another request returns 422.",
+    })
 }
 
 fn content(content: Content, components: &mut Components) -> Option<Value> {

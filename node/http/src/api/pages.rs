@@ -293,7 +293,7 @@ pub async fn cors(request: Request, next: Next) -> Response {
         );
         say(
             header::ACCESS_CONTROL_ALLOW_HEADERS,
-            "authorization, content-type, prefer, strowger-reason",
+            "authorization, content-type, idempotency-key, prefer, strowger-reason",
         );
         // Browsers ask again after two hours at the latest.
         say(header::ACCESS_CONTROL_MAX_AGE, "7200");

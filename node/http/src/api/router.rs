@@ -58,6 +58,17 @@ fn routes() -> Vec<Route> {
     routes
 }
 
+/// The maximum size of a JSON body.
+pub(super) fn body_limit(class: Class) -> usize {
+    match class {
+        Class::Standard | Class::Account | Class::Login | Class::Probe => limits::BODY_BYTES_MAX,
+        // JSON may escape a byte as six.
+        Class::Message | Class::Untimed => 8 * BODY_BYTES,
+        Class::Import => limits::IMPORT_BYTES_MAX,
+        Class::Upload => limits::UPLOAD_BYTES_MAX,
+    }
+}
+
 pub(super) fn router(context: Arc<NodeContext>) -> Router {
     super::renamed::with_successors(declared(context))
 }
@@ -73,21 +84,20 @@ fn declared(context: Arc<NodeContext>) -> Router {
             )
         })
     };
-    let limit = DefaultBodyLimit::max;
+    let limit = |class| DefaultBodyLimit::max(body_limit(class));
     let closed = of(Class::Account)
         .route_layer(middleware::map_response(security::login::mark_private))
         .merge(of(Class::Standard))
-        .layer(limit(limits::BODY_BYTES_MAX))
-        // JSON may escape a byte as six.
-        .merge(of(Class::Message).layer(limit(8 * BODY_BYTES)))
-        .merge(of(Class::Import).layer(limit(limits::IMPORT_BYTES_MAX)))
-        .merge(of(Class::Upload).layer(limit(limits::UPLOAD_BYTES_MAX)))
+        .layer(limit(Class::Standard))
+        .merge(of(Class::Message).layer(limit(Class::Message)))
+        .merge(of(Class::Import).layer(limit(Class::Import)))
+        .merge(of(Class::Upload).layer(limit(Class::Upload)))
         .layer(middleware::from_fn_with_state(
             Arc::clone(&context),
             cluster::host_checks::require_disk_space,
         ))
         .layer(middleware::from_fn(error::enforce_timeout))
-        .merge(of(Class::Untimed))
+        .merge(of(Class::Untimed).layer(limit(Class::Untimed)))
         .layer(middleware::map_response(error::rejection_to_json))
         .layer(middleware::from_fn_with_state(
             Arc::clone(&context),

@@ -75,11 +75,12 @@ impl Attachments {
             }
             Err(fault) => Err(fault),
         };
-        if completed.is_err() {
+        // A retried request gets the attachment that its first attempt completed.
+        if completed.as_ref().ok() != Some(&file.id) {
             // If this fails too, the reservation expires after a day.
             let _ = commit(Change::AbortUpload(file.id)).await;
         }
-        completed.map(|_| file)
+        completed.map(|id| Attachment { id, ..file })
     }
 
     async fn store_on_majority(

@@ -26,6 +26,7 @@ use super::permissions::{self, Permissions};
 use crate::NodeContext;
 use crate::clients::is_suspended;
 use crate::error::ApiError;
+use crate::idempotency;
 
 /// Fields of commands that name the thing concerned, in the order in which the audit trail shows
 /// them.
@@ -144,6 +145,7 @@ pub fn spawn_with_principal<T: Send + 'static>(
         let deed = present.deed.borrow().clone();
         (present.bearer.clone(), deed)
     });
+    let work = idempotency::inherit(Box::pin(work));
     tokio::spawn(async move {
         match present {
             Ok((bearer, deed)) => with_principal(bearer, deed, work).await,
@@ -163,6 +165,7 @@ pub fn with_author(command: &Command) -> Cow<'_, Command> {
             on,
             command: Box::new(command.clone()),
             reason,
+            idempotency: idempotency::step_for(command),
         })
     });
     given.map_or(Cow::Borrowed(command), Cow::Owned)

@@ -54,6 +54,7 @@ pub fn request(sim: &Sim) {
                 ..EraseRequest::default()
             }))),
             reason: None,
+            idempotency: None,
         }))
     });
 }

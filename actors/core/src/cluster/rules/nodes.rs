@@ -149,6 +149,7 @@ impl State {
         }
         if level >= 3 && !self.has_level(3) {
             self.presume_inboxes_connected();
+            self.meta.level_3_at = Some(self.meta.now);
         }
         self.meta.feature_level = level;
         self.plan_groups();

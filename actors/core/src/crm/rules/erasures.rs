@@ -403,6 +403,10 @@ impl State {
                     self.erase_row(rows, table, (key, &value));
                     counts.others += 1;
                 }
+                // Most of these are about other people, so the receipt does not count them.
+                ErasureAction::Becomes(erased) if table == Table::Idempotency => {
+                    self.writer(rows).put_bytes(table, key, erased);
+                }
                 ErasureAction::Becomes(mut erased) => {
                     self.count_erased(table).redacted += 1;
                     if table == Table::Customer {

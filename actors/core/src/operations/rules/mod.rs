@@ -2,6 +2,7 @@
 
 pub(crate) mod alarms;
 pub(crate) mod dead_letters;
+pub(crate) mod idempotency;
 pub(crate) mod job_rows;
 pub(crate) mod job_sweep;
 pub(crate) mod jobs;

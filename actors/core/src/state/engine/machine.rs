@@ -762,6 +762,7 @@ impl State {
             Command::LoginsFailed { node, failed } => self.logins_failed(node, &failed),
             Command::RegistrarSeen(seen) => self.update_trunk_registration(seen),
             Command::Given(given) => self.given(rows, given),
+            Command::CompleteRequest(done) => self.complete_keyed_request(rows, *done),
             Command::TokenCreate { spec, lasts_ms } => self.create_token(spec, lasts_ms),
             Command::TokenRevoke { token } => self.revoke_token(token),
             Command::AdminRenew => self.rotate_admin_token(),
@@ -941,6 +942,11 @@ impl State {
         let Some(by) = self.author_name(given.author) else {
             return Reply::Refused(Rejection::Unauthorized);
         };
+        if let Some(step) = &given.idempotency
+            && let Some(reply) = self.replay_keyed_step(&*rows, step)
+        {
+            return reply;
+        }
         self.batch.author = Some(by.clone());
         self.batch.role = self.role_of(given.author);
         let token = match given.author {
@@ -949,6 +955,9 @@ impl State {
         };
         self.batch.token = token;
         let reply = self.execute(rows, *given.command);
+        if let Some(step) = given.idempotency {
+            self.journal_keyed_step(rows, given.author, *step, &reply);
+        }
         if self.is_audited(&reply) {
             let refused = match &reply {
                 Reply::Refused(refusal) => Some(truncate_for_audit(refusal.to_string())),

@@ -68,6 +68,9 @@ impl Step {
             Some(Command::CallArrived(call)) => Self::new(&kind, &(&call.from.number, &call.to)),
             Some(Command::Register(register)) => Self::new(&kind, &register.extension),
             Some(Command::HashTold { .. }) => Self::new(&kind, &()),
+            Some(Command::Given(given)) if given.idempotency.is_some() => {
+                Self::new(&kind, &given.command)
+            }
             Some(_) => Self {
                 kind,
                 subject: fingerprint(bytes),

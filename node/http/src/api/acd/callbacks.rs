@@ -6,6 +6,7 @@ use strowger_api as api;
 use strowger_core::ids::CallId;
 use strowger_core::state::command::{Action, Command};
 use strowger_service::error::ApiError;
+use strowger_service::idempotency;
 use strowger_service::named::JsonResult;
 use strowger_service::reader::Reader;
 
@@ -28,6 +29,7 @@ pub async fn withdraw(
         tenant: reader.tenant(),
         action: Action::Withdraw { callback },
     };
+    idempotency::prepare_response(&serde_json::json!({ "id": id }));
     reader.commit(&act).await?;
     Ok(Json(serde_json::json!({ "id": id })))
 }

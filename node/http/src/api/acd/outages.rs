@@ -16,6 +16,7 @@ use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::Subscriber;
 use strowger_service::commit::{WORDS_MAX, internal_error};
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency;
 use strowger_service::reader::Reader;
 use strowger_service::security::access_scope::{AccessScope, ClientScope};
 use strowger_service::security::principal::set_audit_target;
@@ -85,11 +86,12 @@ pub async fn end(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Out
     if !reader.scope.owns_outage(&row) {
         return Err(reader.forbid("may not end an outage that affects other queues"));
     }
+    row.until = reader.now();
+    idempotency::prepare_response(&outage(&row));
     reader.commit(&Command::OutageEnd(id)).await?;
     reader
         .wait_applied::<OutageRow>(&row.id, |row| row.is_none())
         .await;
-    row.until = reader.now();
     Ok(Json(outage(&row)))
 }
 

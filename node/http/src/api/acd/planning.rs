@@ -15,6 +15,7 @@ use strowger_planning::local_time;
 use strowger_service::acd::planning::{Period, Planner};
 use strowger_service::commit::internal_error;
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency;
 use strowger_service::reader::Reader;
 use strowger_service::security::principal::set_audit_target;
 use tokio::sync::Semaphore;
@@ -113,6 +114,7 @@ pub async fn remove_shifts(
     for row in &mut rows {
         row.entries.clear();
     }
+    idempotency::prepare_response(&json!({ "removed": count }));
     replace(&reader, rows).await?;
     Ok(Json(json!({ "removed": count })))
 }

@@ -4,6 +4,7 @@ use axum::Json;
 use axum::extract::Path;
 use strowger_api::{self as api, Action};
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency;
 use strowger_service::reader::Reader;
 
 use crate::api::commands::execute;
@@ -183,6 +184,7 @@ pub async fn monitor(
 
 /// Without a command id there is no `command.outcome` event.
 async fn run(reader: Reader, call: String, action: Action) -> Outcome {
+    idempotency::prepare_response(&api::CallResult { call: call.clone() });
     let Json(outcome) = Box::pin(execute(reader, String::new(), action)).await?;
     Ok(Json(api::CallResult {
         call: outcome.call.unwrap_or(call),

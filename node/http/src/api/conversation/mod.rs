@@ -17,6 +17,7 @@ use strowger_core::conversation::{ConversationAction as Action, ConversationRow}
 use strowger_core::crm::Case;
 use strowger_service::crm::customers::non_blank;
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency;
 use strowger_service::reader::Reader;
 
 routes! {
@@ -62,6 +63,7 @@ pub async fn remove(
     Path(id): Path<String>,
 ) -> Result<Json<api::Conversation>, ApiError> {
     let row = reader.find::<ConversationRow>(&id)?;
+    idempotency::prepare_response(&reader.conversation(&row));
     reader.act(&row, Action::Delete).await?;
     Ok(Json(reader.conversation(&row)))
 }

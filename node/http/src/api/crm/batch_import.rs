@@ -18,6 +18,7 @@ use strowger_core::state::command::{Command, CrmChange, ImportBatch, Reply};
 use strowger_service::commit::commit;
 use strowger_service::crm::customers::{invalid_body, propose, read_blocking};
 use strowger_service::error::ApiError;
+use strowger_service::idempotency;
 use strowger_service::outbound::do_not_call;
 use strowger_service::{NodeContext, view};
 
@@ -151,14 +152,16 @@ pub(crate) async fn import_batch(
             propose(context, None, change).await?;
         }
     }
-    let mut opt_outs = opt_outs.into_iter();
+    let mut last = idempotency::committed_reply();
+    let imported = left.resume_after(last.as_ref());
+    let mut opt_outs = opt_outs.into_iter().skip(imported);
     let has_calls = || !context.state.read().calls.is_empty();
-    let most = || match has_calls() {
+    let most = match has_calls() {
         true => limits::IMPORT_COMMAND_ROWS,
         false => limits::IMPORT_QUIET_ROWS,
     };
-    let mut last = None;
-    while let Some(batch) = left.next(most()) {
+    let most = idempotency::pinned("batch size", most);
+    while let Some(batch) = left.next(most) {
         let numbers: Vec<E164> = opt_outs.by_ref().take(batch.rows.len()).flatten().collect();
         let command = Command::crm(
             tenant.clone(),
@@ -251,6 +254,21 @@ impl Rest {
             rows: rows.into_iter().peekable(),
             is_begun: false,
         }
+    }
+
+    /// Skips the rows that an earlier attempt has committed. Returns how many of them are changed customers.
+    fn resume_after(&mut self, committed: Option<&Reply>) -> usize {
+        let Some(Reply::Import(progress)) = committed else {
+            return 0;
+        };
+        let count =
+            usize::try_from(progress.next.saturating_sub(self.offset)).unwrap_or(usize::MAX);
+        (self.offset, self.is_begun) = (progress.next, true);
+        self.rows
+            .by_ref()
+            .take(count)
+            .filter(|row| matches!(row, Ok(Row::Customer(_) | Row::Merged(..))))
+            .count()
     }
 
     /// The next command, with at most so many rows that change something. `None` if nothing is left; an upload without

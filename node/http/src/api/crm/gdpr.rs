@@ -42,6 +42,7 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_service::commit::{audit_request, unexpected_reply, wait_applied};
 use strowger_service::crm::customers::{invalid_body, non_blank, read_blocking, tenant_and_site};
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency;
 use strowger_service::reader::Unscoped;
 use strowger_service::security::principal::{Principal, set_audit_target};
 use strowger_service::{NodeContext, view};
@@ -342,6 +343,14 @@ pub async fn erase(
     Unscoped(context): Unscoped,
     Body(wish): Body<api::ErasureRequest>,
 ) -> Result<Json<api::Erasure>, ApiError> {
+    // By the time of a retry, the person may be gone.
+    if let Some(Reply::Erasure { id }) = idempotency::committed_reply() {
+        let (Json(receipts), id) = (list(Unscoped(context)).await?, id.to_string());
+        let receipt = receipts.into_iter().find(|one| one.id == id);
+        return receipt
+            .map(Json)
+            .ok_or_else(|| ApiError::not_found(format!("erasure {id}")));
+    }
     let whom = PersonQuery {
         customer: wish.customer,
         number: wish.number,

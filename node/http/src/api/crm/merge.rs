@@ -22,6 +22,7 @@ use strowger_service::crm::customers::{
     invalid_body, non_blank, propose, read_blocking, resolve_customer, tenant_and_site,
 };
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency;
 use strowger_service::reader::Unscoped;
 use strowger_service::security::principal::{Principal, set_audit_target};
 
@@ -113,6 +114,8 @@ pub async fn merge(
     }
     let of = |id: &String| CustomerId::from(id.as_str());
     let change = CrmChange::Merge(of(&told.customer), of(&told.into));
+    told.done = true;
+    idempotency::prepare_response(&told);
     let reply = propose(&context, wish.command, change).await?;
     let Reply::Customer { id, version } = reply else {
         return Err(unexpected_reply(&reply));
@@ -124,7 +127,6 @@ pub async fn merge(
     if let Some(now) = wait_stored(&context, read).await? {
         told.numbers = texts(&now.profile.numbers);
     }
-    told.done = true;
     Ok(Json(told))
 }
 

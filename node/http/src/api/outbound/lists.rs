@@ -10,6 +10,7 @@ use strowger_core::outbound::list::{LeadList, RecycleFilter};
 use strowger_core::state::command::{CrmChange, ListChange, ListExpiry, ListSettings, TaskChange};
 use strowger_service::crm::customers::{non_blank, page_limit};
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency;
 use strowger_service::reader::Reader;
 use strowger_service::view::outbound::lead_lists as view;
 
@@ -170,6 +171,15 @@ fn find(reader: &Reader, (campaign, name): &(String, String)) -> Result<LeadList
 async fn change(reader: &Reader, before: LeadList, change: ListChange) -> Shown {
     reader.count_change()?;
     let key = before.list_key();
+    let deleted = api::LeadList {
+        state: "deleted".to_owned(),
+        operation: None,
+        left: 0,
+        ..view::list(&before, reader.now())
+    };
+    if matches!(change, ListChange::Delete) {
+        idempotency::prepare_response(&deleted);
+    }
     let change = TaskChange::ChangeList {
         campaign: before.campaign.clone(),
         list: before.id,
@@ -183,11 +193,6 @@ async fn change(reader: &Reader, before: LeadList, change: ListChange) -> Shown 
         .await;
     Ok(Json(match reader.get::<LeadList>(&key) {
         Some(list) => view::list(&list, reader.now()),
-        None => api::LeadList {
-            state: "deleted".to_owned(),
-            operation: None,
-            left: 0,
-            ..view::list(&before, reader.now())
-        },
+        None => deleted,
     }))
 }

@@ -18,12 +18,13 @@ use strowger_core::state::command::{Action, Command};
 use strowger_service::NodeContext;
 use strowger_service::commit::internal_error;
 use strowger_service::error::ApiError;
+use strowger_service::idempotency;
 use strowger_service::reader::Unscoped;
 use strowger_site::ParsedSite;
 use strowger_site::import::import as merged;
 use strowger_site::sheet::Sheet;
 
-use crate::api::site::versions::{apply, mail_server_warning, plan, seal_secrets};
+use crate::api::site::versions::{activate, mail_server_warning, plan, seal_secrets};
 
 /// Follow Me commands in flight, so that they share log entries.
 const COMMITS_IN_FLIGHT: usize = 64;
@@ -98,8 +99,11 @@ pub async fn import(
         .extend(mail_server_warning(&context, &read.site));
     if !dry_run && (!secrets.is_empty() || read.site != *row.site) {
         let plan = plan(&context, &read.site, row.version);
-        let Json(change) = apply(&context, plan, read.site, read.text, secrets, generated).await?;
-        (result.version, result.generated) = (change.version, change.generated);
+        (result.version, result.generated) = (row.version + 1, generated.clone());
+        idempotency::prepare_response(&result);
+        let Json(change) =
+            activate(&context, plan, read.site, read.text, secrets, generated).await?;
+        result.version = change.version;
     }
     if !dry_run {
         result

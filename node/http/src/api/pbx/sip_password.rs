@@ -11,6 +11,7 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::secrets::generate_password;
 use strowger_service::crm::customers::tenant_and_site;
 use strowger_service::error::ApiError;
+use strowger_service::idempotency;
 use strowger_service::reader::Unscoped;
 
 pub async fn reset(
@@ -33,7 +34,10 @@ pub async fn reset(
         .into());
     }
     context.require_level(3, "resetting a SIP password")?;
-    let (vault, password) = (&context.vault, generate_password());
+    let (vault, password) = (
+        &context.vault,
+        idempotency::pinned("password", generate_password()),
+    );
     let current = context
         .cluster
         .rows()

@@ -15,6 +15,7 @@ use strowger_core::state::command::{Command, Reply};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_service::commit::unexpected_reply;
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency;
 use strowger_service::reader::Reader;
 use strowger_service::view::call::summary::format_duration;
 
@@ -203,6 +204,7 @@ pub async fn delete_review(
     Path(id): Path<String>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let id = reader.find::<ReviewRow>(&id)?.id;
+    idempotency::prepare_response(&serde_json::json!({ "id": id.to_string() }));
     propose(&reader, ReviewChange::Act(id, ReviewAction::Delete)).await?;
     reader
         .wait_stored(move |reader| reader.row::<ReviewRow>(id).is_none().then_some(()))

@@ -18,6 +18,7 @@ use strowger_core::state::command::{Command, Dial, RecordingChange};
 use strowger_recording::wav::Wav;
 use strowger_service::call::cdr_search::NumberFilter;
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency;
 use strowger_service::reader::Reader;
 use strowger_service::recording::links::author_key;
 use strowger_service::search::{self, Field};
@@ -266,6 +267,7 @@ async fn change(
         recording: row.id,
         change,
     };
+    idempotency::prepare_response(&serde_json::json!({ "id": id }));
     reader.commit(&command).await?;
     Ok(Json(serde_json::json!({ "id": id })))
 }

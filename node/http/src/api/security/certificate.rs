@@ -11,6 +11,7 @@ use strowger_platform::fault::code;
 use strowger_platform::public_certificate::PublicCertificate;
 use strowger_service::commit::{internal_error, wait_stored};
 use strowger_service::error::ApiError;
+use strowger_service::idempotency;
 use strowger_service::reader::Unscoped;
 use strowger_service::{NodeContext, tenant};
 
@@ -51,6 +52,7 @@ pub async fn install(
 
 pub async fn remove(Unscoped(context): Unscoped) -> Result<Json<Value>, ApiError> {
     installed(&context).ok_or_else(missing)?;
+    idempotency::prepare_response(&json!({ "removed": true }));
     store(&context, None).await?;
     Ok(Json(json!({ "removed": true })))
 }

@@ -17,6 +17,7 @@ use strowger_platform::secrets::{generate_token_secret, secret_hash};
 use strowger_service::NodeContext;
 use strowger_service::commit::{unexpected_reply, wait_applied};
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency;
 use strowger_service::reader::{Reader, Unscoped};
 use strowger_service::security::principal::{Principal, scope};
 use tokio::time::sleep;
@@ -31,7 +32,7 @@ pub async fn create(
     if let Some(agent) = wish.agent.as_ref().filter(|_| wish.name.is_empty()) {
         wish.name = reader.default_token_name(agent);
     }
-    let secret = generate_token_secret();
+    let secret = idempotency::pinned("secret", generate_token_secret());
     let tenant = reader.tenant();
     let spec = token_spec(wish, tenant, &secret, "see `strowger token add --help`")?;
     reader.authorise_new(&spec)?;
@@ -145,6 +146,7 @@ pub async fn revoke(
     let token = token.filter(|_| !id.is_empty());
     let token = token.ok_or_else(|| ApiError::not_found(format!("token {id}")))?;
     let command = Command::TokenRevoke { token };
+    idempotency::prepare_response(&serde_json::json!({ "id": token.to_string() }));
     reader.commit(&command).await?;
     reader
         .wait_applied::<TokenRow>(&token, |row| row.is_none())

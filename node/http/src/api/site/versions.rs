@@ -23,6 +23,7 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::secrets::{Credentials, generate_password};
 use strowger_service::commit::{commit, internal_error, wait_applied};
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency;
 use strowger_service::named::JsonResult;
 use strowger_service::reader::{Bypass, Unscoped};
 use strowger_service::security::principal::set_audit_target;
@@ -491,6 +492,20 @@ pub(crate) fn seal_secrets(context: &NodeContext, read: &ParsedSite) -> SealedSe
 }
 
 pub(crate) async fn apply(
+    context: &NodeContext,
+    plan: SitePlan,
+    site: Site,
+    text: String,
+    secrets: Vec<SealedSecret>,
+    generated: Vec<api::GeneratedSecret>,
+) -> JsonResult<api::SiteChange> {
+    let expected = plan.change(plan.base + 1, false, generated.clone());
+    idempotency::prepare_response(&edits::redact(expected, &context.site().unwrap_or_default())?.0);
+    activate(context, plan, site, text, secrets, generated).await
+}
+
+/// As [`apply`], for a request with another type of response.
+pub(crate) async fn activate(
     context: &NodeContext,
     plan: SitePlan,
     site: Site,

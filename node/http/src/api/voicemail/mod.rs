@@ -10,6 +10,7 @@ use strowger_core::ids::MailboxName;
 use strowger_core::state::command::{Command, VoicemailChange};
 use strowger_core::voicemail::mailbox::VoicemailRow;
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency;
 use strowger_service::reader::Reader;
 use strowger_service::security::access_scope::{AccessScope, ScopedResource};
 
@@ -48,6 +49,7 @@ async fn change(
         message: row.id,
         change,
     };
+    idempotency::prepare_response(&serde_json::json!({ "id": row.id.to_string() }));
     reader.commit(&command).await?;
     Ok(Json(serde_json::json!({ "id": row.id.to_string() })))
 }

@@ -16,6 +16,7 @@ use unicode_normalization::UnicodeNormalization;
 
 use crate::commit::internal_error;
 use crate::error::ApiError;
+use crate::idempotency::pinned;
 
 const PASSWORD_CHARS: RangeInclusive<usize> = 12..=256;
 /// Distinct characters that a password needs besides the user name.
@@ -132,7 +133,12 @@ pub(super) fn check_totp(key: Vec<u8>, entered: &str, now: TimeMs) -> Option<u64
 
 /// Validates and hashes a PIN, or generates one of six digits.
 pub fn new_pin(chosen: Option<String>) -> Result<(String, PinHash), ApiError> {
-    let pin = chosen.unwrap_or_else(|| format!("{:06}", rand::random_range(0..1_000_000_u32)));
+    let pin = chosen.unwrap_or_else(|| {
+        pinned(
+            "pin",
+            format!("{:06}", rand::random_range(0..1_000_000_u32)),
+        )
+    });
     if !PIN_DIGITS.contains(&pin.len()) || !pin.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(ApiError::bad_request("invalid PIN", "use 4 to 12 digits"));
     }

@@ -12,6 +12,7 @@ use strowger_core::state::command::{Action, Command};
 use strowger_service::commit::wait_applied;
 use strowger_service::crm::fields;
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency;
 use strowger_service::reader::{Bypass, Reader};
 use strowger_service::security::login::{self, credentials};
 use strowger_service::security::permissions::{self, Permissions};
@@ -62,6 +63,7 @@ pub async fn set_password(
     context.count_change(&Principal::current()?)?;
     let user = login::reauthenticate(&context, request.password, peer.0.ip()).await?;
     let hash = login::hash_new_password(&context, &user, request.new_password).await?;
+    idempotency::prepare_response(&json!({}));
     login::change(&context, &user, UserChange::Password(hash)).await?;
     Ok(Json(json!({})))
 }
@@ -84,6 +86,7 @@ pub async fn set_totp(
         .transpose()?;
     let totp = totp.map(|(key, step)| (context.vault.seal_totp_key(&user, &key), step));
     set_audit_target(if totp.is_some() { "on" } else { "off" });
+    idempotency::prepare_response(&json!({}));
     login::change(&context, &user, UserChange::Totp(totp)).await?;
     Ok(Json(json!({})))
 }

@@ -20,6 +20,7 @@ use strowger_platform::config::oidc::is_loopback_host;
 use strowger_platform::fault::code;
 use strowger_platform::secrets::{generate_token_secret, secret_hash};
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency;
 use strowger_service::reader::Reader;
 use strowger_service::security::login::credentials;
 use strowger_service::security::principal::set_audit_target;
@@ -86,7 +87,7 @@ pub async fn add(
     headers: HeaderMap,
     Body(request): Body<api::NewUser>,
 ) -> Result<Json<api::UserInvitation>, ApiError> {
-    let secret = generate_token_secret();
+    let secret = idempotency::pinned("secret", generate_token_secret());
     let tenant = reader.tenant();
     let new = validate(request, tenant, &secret)?;
     reader.authorise_new(&new.access)?;
@@ -237,7 +238,7 @@ pub async fn reset(
 ) -> Result<Json<api::UserInvitation>, ApiError> {
     let (user, secret) = (
         reader.managed_user(&name, seen.version)?,
-        generate_token_secret(),
+        idempotency::pinned("secret", generate_token_secret()),
     );
     reader
         .change_user(&user, UserChange::Reset(secret_hash(&secret)))
@@ -256,6 +257,7 @@ pub async fn logout(
     Query(seen): Query<UserPrecondition>,
 ) -> Result<Json<Value>, ApiError> {
     let user = reader.managed_user(&name, seen.version)?;
+    idempotency::prepare_response(&json!({"name": user.name()}));
     reader.change_user(&user, UserChange::Logout).await?;
     Ok(Json(json!({"name": user.name()})))
 }
@@ -284,6 +286,7 @@ async fn switch(
 ) -> Result<Json<Value>, ApiError> {
     let user = reader.managed_user(name, version)?;
     reader.require_level(3, "disabling or enabling a user")?;
+    idempotency::prepare_response(&json!({"name": user.name()}));
     reader.change_user(&user, change).await?;
     Ok(Json(json!({"name": user.name()})))
 }
@@ -294,6 +297,7 @@ pub async fn remove(
     Query(seen): Query<UserPrecondition>,
 ) -> Result<Json<Value>, ApiError> {
     let user = reader.managed_user(&name, seen.version)?;
+    idempotency::prepare_response(&json!({"name": user.name()}));
     reader.change_user(&user, UserChange::Remove).await?;
     Ok(Json(json!({"name": user.name()})))
 }

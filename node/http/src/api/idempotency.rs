@@ -1,0 +1,130 @@
+//! The `Idempotency-Key` header: validates it, and buffers the request so that its handler can run again.
+
+use axum::body::{Body, Bytes};
+use axum::extract::{MatchedPath, Request};
+use axum::middleware::Next;
+use axum::response::Response;
+use futures_util::StreamExt;
+use strowger_api::ops::{Content, Operation};
+use strowger_api::{IDEMPOTENCY_KEY_BYTES, IDEMPOTENCY_KEY_HEADER};
+use strowger_core::limits::ATTACHMENT_BYTES;
+use strowger_core::security::access::Author;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_service::NodeContext;
+use strowger_service::error::ApiError;
+use strowger_service::idempotency::{KeyedWrite, RequestKey, lookup};
+use strowger_service::security::permissions;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+use super::router::body_limit;
+use crate::limits;
+
+/// The resources whose writes respond without customer data. The stored responses of all others end with an erasure.
+const IMPERSONAL: [&str; 18] = [
+    "actors",
+    "alarms",
+    "bans",
+    "ca",
+    "calls",
+    "certificate",
+    "clock",
+    "commands",
+    "extensions",
+    "jobs",
+    "loans",
+    "nodes",
+    "phones",
+    "reporting",
+    "session",
+    "site",
+    "tokens",
+    "users",
+];
+
+/// Bounds the memory of buffered files, as their handlers do.
+static FILES: Semaphore = Semaphore::const_new(4);
+
+/// Runs `handler`, at most once per key. It is an error if access control has refused the request.
+pub async fn serve(
+    context: &NodeContext,
+    (author, token): (Author, &str),
+    request: Request,
+    handler: Result<Next, OperatorError>,
+) -> Result<Response, ApiError> {
+    let keyed = key_of(context, token, &request)?;
+    let Some((operation, key)) = keyed else {
+        return Ok(handler?.run(request).await);
+    };
+    // A transfer or deletion can take its object out of the principal's scope, and is still replayed.
+    if let Err(refused) = &handler
+        && (refused.code != code::FORBIDDEN || lookup(context, key).await?.is_none())
+    {
+        return Err(ApiError(refused.clone()));
+    }
+    let (limit, _permit) = match (operation.body, operation.class) {
+        (Content::File(..), _) => (ATTACHMENT_BYTES, FILES.acquire().await.ok()),
+        (_, class) => (body_limit(class), None),
+    };
+    let (head, body) = request.into_parts();
+    let body = timeout(limits::REQUEST_TIMEOUT, buffer(body, limit))
+        .await
+        .ok()
+        .flatten();
+    let body = body.ok_or_else(|| {
+        ApiError::bad_request(
+            "the request body is incomplete or timed out",
+            "send it again",
+        )
+    })?;
+    let resource = operation.path.split('/').nth(2).unwrap_or_default();
+    let is_personal = !IMPERSONAL.contains(&resource);
+    let write = KeyedWrite {
+        context,
+        author,
+        key,
+        is_personal,
+        head,
+        body,
+        handler,
+    };
+    Box::pin(write.respond()).await
+}
+
+fn key_of(
+    context: &NodeContext,
+    token: &str,
+    request: &Request,
+) -> Result<Option<(&'static Operation, RequestKey)>, ApiError> {
+    let mut values = request.headers().get_all(IDEMPOTENCY_KEY_HEADER).iter();
+    let (Some(value), Some(path)) = (values.next(), request.extensions().get::<MatchedPath>())
+    else {
+        return Ok(None);
+    };
+    let operation = permissions::for_request(request.method().as_str(), path.as_str()).next();
+    let Some(operation) =
+        operation.filter(|one| one.takes_idempotency_key() && context.has_level(3))
+    else {
+        return Ok(None);
+    };
+    // Some clients send it as a structured field, in quotes.
+    let key = value.to_str().unwrap_or_default().trim_matches('"');
+    if !(1..=IDEMPOTENCY_KEY_BYTES).contains(&key.len()) || values.next().is_some() {
+        let next = format!(
+            "send one key of 1 to {IDEMPOTENCY_KEY_BYTES} ASCII characters, such as a UUID"
+        );
+        return Err(ApiError::bad_request("invalid Idempotency-Key", &next));
+    }
+    Ok(Some((operation, RequestKey::new(token, key))))
+}
+
+/// Stops just beyond the limit, so that the handler rejects an oversized body with its own error.
+async fn buffer(body: Body, limit: usize) -> Option<Bytes> {
+    let (mut chunks, mut bytes) = (body.into_data_stream(), Vec::new());
+    while bytes.len() <= limit
+        && let Some(chunk) = chunks.next().await
+    {
+        bytes.extend_from_slice(&chunk.ok()?);
+    }
+    Some(bytes.into())
+}

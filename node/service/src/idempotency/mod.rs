@@ -1,0 +1,239 @@
+//! Runs a write at most once per `Idempotency-Key`.
+//!
+//! Each command is journalled in its own commit, and the response in a last one. A retry that finds no response runs the
+//! handler again, and the state machine replays the journalled replies. No node holds a lock, so none has to time out.
+
+mod attempt;
+mod key;
+mod response;
+
+use std::sync::Arc;
+
+use axum::body::{Body, Bytes, to_bytes};
+use axum::extract::Request;
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use parking_lot::Mutex;
+use strowger_core::limits::IDEMPOTENCY_MS;
+use strowger_core::operations::idempotency::{IdempotencyRow, KeyedRequest, KeyedResponse};
+use strowger_core::security::access::Author;
+use strowger_core::state::command::{Command, Reply};
+use strowger_platform::fault::{OperatorError, code};
+use tokio::time::{Instant, sleep};
+
+use self::attempt::{ATTEMPT, Attempt, Checkpoint};
+pub use self::attempt::{committed_reply, pinned, prepare_response};
+pub(crate) use self::attempt::{inherit, record_reply, step_for};
+pub use self::key::RequestKey;
+use self::response::{StoredResponse, mark_replayed};
+use crate::commit::{internal_error, outcome_unknown};
+use crate::conversation::wait_readable;
+use crate::crm::customers::read_blocking;
+use crate::error::ApiError;
+use crate::{NodeContext, limits};
+
+/// For how many ms back the cluster has recorded keys; `None` below feature level 3, where they are ignored.
+pub fn window_ms(context: &NodeContext) -> Option<u64> {
+    let now = context.now();
+    let state = context.state.read();
+    let active_ms = state.meta.level_3_at.map_or(u64::MAX, |at| now.since(at));
+    state.has_level(3).then_some(active_ms.min(IDEMPOTENCY_MS))
+}
+
+/// The row of a key, at least as recent as the state in memory.
+pub async fn lookup(
+    context: &NodeContext,
+    key: RequestKey,
+) -> Result<Option<IdempotencyRow>, ApiError> {
+    let index = context.state.read().meta.index;
+    wait_readable(context, index).await;
+    read_blocking(context, move |rows| {
+        IdempotencyRow::by_key(rows, &key.row_key())
+    })
+    .await
+}
+
+/// A buffered request with its key.
+pub struct KeyedWrite<'a> {
+    /// This node.
+    pub context: &'a NodeContext,
+    /// The token or session.
+    pub author: Author,
+    /// The key.
+    pub key: RequestKey,
+    /// A successful response may contain customer data.
+    pub is_personal: bool,
+    /// The request's head.
+    pub head: Parts,
+    /// Its body.
+    pub body: Bytes,
+    /// Its handler, or why the principal may no longer call it.
+    pub handler: Result<Next, OperatorError>,
+}
+
+impl KeyedWrite<'_> {
+    /// Executes, resumes or replays the request.
+    pub async fn respond(&self) -> Result<Response, ApiError> {
+        let fresh = KeyedRequest {
+            key: self.key.row_key(),
+            fingerprint: self.key.fingerprint(&self.head, &self.body),
+            execution: rand::random(),
+        };
+        for _ in 0..limits::IDEMPOTENCY_ATTEMPTS {
+            let response = match self.settled_row(fresh).await? {
+                None => self.attempt(fresh, None).await?,
+                Some(row) => self.repeat(&row).await?.map(mark_replayed),
+            };
+            if let Some(response) = response {
+                return Ok(response);
+            }
+        }
+        Err(outcome_unknown())
+    }
+
+    /// The key's row, after a running execution has had a moment to store its response.
+    async fn settled_row(&self, request: KeyedRequest) -> Result<Option<IdempotencyRow>, ApiError> {
+        let until = Instant::now() + limits::IDEMPOTENCY_GRACE;
+        loop {
+            match lookup(self.context, self.key).await? {
+                Some(row) if row.request.fingerprint != request.fingerprint => {
+                    return Err(ApiError::new(
+                        code::IDEMPOTENCY_KEY_REUSED,
+                        "this Idempotency-Key was used with another method, path, query or body",
+                        "use a new key for a new request, and resend a retry unchanged",
+                    ));
+                }
+                Some(row) if row.status.is_none() && Instant::now() < until => {
+                    sleep(limits::MAJORITY_LOOK).await
+                }
+                row => return Ok(row),
+            }
+        }
+    }
+
+    async fn repeat(&self, row: &IdempotencyRow) -> Result<Option<Response>, ApiError> {
+        if let Some(stored) = self.key.open::<StoredResponse>(row.response.as_ref()) {
+            return Ok(Some(stored.into_response()));
+        }
+        let is_erased = row.steps.iter().any(|step| step.reply.is_none());
+        if is_erased || row.steps.is_empty() || matches!(row.status, Some(400..)) {
+            return Err(response::unavailable(row));
+        }
+        self.attempt(row.request, Some(row)).await
+    }
+
+    /// Runs the handler. `None` if another attempt got ahead, so that the row must be read again.
+    async fn attempt(
+        &self,
+        request: KeyedRequest,
+        row: Option<&IdempotencyRow>,
+    ) -> Result<Option<Response>, ApiError> {
+        let attempt = Arc::new(Mutex::new(Attempt::new(
+            self.key,
+            request,
+            self.is_personal,
+            row,
+        )));
+        let mut response = match self.handler.clone() {
+            Ok(next) => {
+                let copy = Request::from_parts(self.head.clone(), Body::from(self.body.clone()));
+                ATTEMPT.scope(Arc::clone(&attempt), next.run(copy)).await
+            }
+            Err(refused) => ApiError(refused).into_response(),
+        };
+        let (steps, is_rejected, is_interrupted, superseded_at) = {
+            let done = attempt.lock();
+            (
+                done.steps.len() as u64,
+                done.is_rejected,
+                done.is_interrupted,
+                done.superseded_at,
+            )
+        };
+        let status = response.status();
+        let is_transient = is_interrupted || matches!(status.as_u16(), 401 | 429 | 503);
+        if let Some(row) = row.filter(|row| row.status.is_some() && !is_transient) {
+            return self.resumed_response(row, response).map(Some);
+        }
+        if let Some(index) = superseded_at {
+            wait_readable(self.context, index).await;
+            return Ok(None);
+        }
+        if is_transient || status.is_server_error() {
+            return Ok(Some(response));
+        }
+        if let Some(row) = row.filter(|_| status.is_success() || !is_rejected) {
+            response = self.resumed_response(row, response)?;
+        }
+        // An invalid or unauthorised request leaves its key unused, and costs no commit.
+        if steps > 0 || status.is_success() || status == StatusCode::CONFLICT {
+            return self.complete(request, steps, response).await;
+        }
+        self.unless_superseded(response).await
+    }
+
+    /// The handler's checks have seen the request's own change, so their failure is not its result.
+    fn resumed_response(
+        &self,
+        row: &IdempotencyRow,
+        rerun: Response,
+    ) -> Result<Response, ApiError> {
+        let checkpoint = self.key.open::<Checkpoint>(row.checkpoint.as_ref());
+        match checkpoint.and_then(|checkpoint| checkpoint.response) {
+            Some(body) => Ok(response::prepared(body, row, rerun)),
+            None if rerun.status().is_success() => Ok(rerun),
+            None => Err(response::unavailable(row)),
+        }
+    }
+
+    /// Stores the response. It is valid even if that fails, since a retry resumes from the journal.
+    async fn complete(
+        &self,
+        request: KeyedRequest,
+        steps: u64,
+        response: Response,
+    ) -> Result<Option<Response>, ApiError> {
+        let (head, body) = response.into_parts();
+        let body = to_bytes(body, usize::MAX)
+            .await
+            .map_err(|error| internal_error(&error))?;
+        // An error may quote a number or name.
+        let is_personal = self.is_personal || !head.status.is_success();
+        let command = Command::CompleteRequest(Box::new(KeyedResponse {
+            author: self.author,
+            request,
+            steps,
+            status: head.status.as_u16(),
+            response: StoredResponse::new(&head, &body)
+                .and_then(|stored| self.key.seal(&stored, is_personal)),
+        }));
+        let response = Response::from_parts(head, Body::from(body));
+        let reply = match self.context.has_quorum() {
+            true => self
+                .context
+                .commands
+                .propose(&command, limits::IDEMPOTENCY_COMPLETE)
+                .await
+                .ok(),
+            false => None,
+        };
+        match reply {
+            Some(Reply::KeyTaken { index }) => {
+                wait_readable(self.context, index).await;
+                Ok(None)
+            }
+            None if steps == 0 => self.unless_superseded(response).await,
+            _ => Ok(Some(response)),
+        }
+    }
+
+    /// A handler that committed nothing may have seen the change of a concurrent attempt.
+    async fn unless_superseded(&self, response: Response) -> Result<Option<Response>, ApiError> {
+        Ok(lookup(self.context, self.key)
+            .await?
+            .is_none()
+            .then_some(response))
+    }
+}
