@@ -3,12 +3,14 @@
 //! [`crate::nodes`] has learned.
 //!
 //! A reading request moves on to the next node whenever an answer is missing. A writing request
-//! moves on only if it was certainly not carried out: no connection, or 503.
+//! moves on if it was certainly not carried out (no connection, or 503), or if its idempotency key makes a retry safe.
+
+mod retry;
 
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -145,7 +147,7 @@ impl Client {
 
     /// True if `path` is answered at `endpoint`, by a node that accepts the token.
     pub fn is_served(&self, endpoint: &Endpoint, path: &str) -> bool {
-        let answer = self.attempt(endpoint, "GET", path, None::<&()>);
+        let answer = self.attempt(endpoint, "GET", path, None::<&()>, None);
         matches!(answer, Ok((200, _)))
     }
 
@@ -163,7 +165,7 @@ impl Client {
     /// Any [`Failure`] of a request.
     pub fn get_from<T: DeserializeOwned>(&self, index: usize, path: &str) -> Result<T, Failure> {
         let endpoint = self.endpoint(index);
-        match self.attempt(&endpoint, "GET", path, None::<&()>) {
+        match self.attempt(&endpoint, "GET", path, None::<&()>, None) {
             Ok((status, text)) => judge(&endpoint, status, &text),
             Err(missed) => Err(Failure::NoNode {
                 tried: format!("{endpoint} {}", missed.why),
@@ -298,8 +300,17 @@ impl Client {
     ) -> Result<T, Failure> {
         let mut tried = Vec::new();
         let mut unavailable = None;
+        let (key, began) = ((method != "GET").then(retry::new_key), Instant::now());
+        let send = |endpoint: &Endpoint| self.attempt(endpoint, method, path, body, key.as_deref());
         for (index, endpoint) in self.in_turn() {
-            match self.attempt(&endpoint, method, path, body) {
+            let outcome = send(&endpoint);
+            if key.is_some()
+                && matches!(outcome, Ok((504, _)) | Err(Missed { sent: true, .. }))
+                && let Some((endpoint, status, text)) = self.retry(index, began, &send)
+            {
+                return judge(&endpoint, status, &text);
+            }
+            match outcome {
                 Ok((503, text)) => {
                     unavailable =
                         unavailable.or(Some(failure_from_response(&endpoint, 503, &text)));
@@ -328,6 +339,7 @@ impl Client {
         method: &str,
         path: &str,
         body: Option<&impl Payload>,
+        key: Option<&str>,
     ) -> Result<(u16, String), Missed> {
         let url = endpoint.url(path);
         let bearer = self.access.token.as_ref().map(Token::header);
@@ -335,6 +347,7 @@ impl Client {
         let headers = [
             ("Authorization", bearer),
             (strowger_api::REASON_HEADER, reason),
+            (strowger_api::IDEMPOTENCY_KEY_HEADER, key.map(str::to_owned)),
         ];
         let headers = headers
             .into_iter()

@@ -8,6 +8,15 @@ pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 /// An operator command waits this long for an answer, then ends with exit code 4.
 pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// How long a write with an unknown outcome is retried: longer than a failover. Then the user must check the state.
+pub const RETRY_PERIOD: Duration = Duration::from_secs(10);
+
+/// The pause before each of these retries.
+pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+/// How long a node may take to say whether it honours idempotency keys. Then the next one is asked.
+pub const RETRY_PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// Applying a site takes longer, because 10,000 rows and sound files may have to be replicated.
 pub const APPLY_TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -8,6 +8,7 @@ use std::process::{Command, Output};
 use std::sync::{Arc, Mutex};
 
 mod nodes;
+mod retries;
 mod tables;
 
 type Answers = BTreeMap<&'static str, (u16, &'static str)>;

@@ -9,9 +9,11 @@ const COMMIT_MS = 8000; // A command waits for the agreement of the nodes.
 const LONG_POLL_MS = 40_000; // Longer than the server holds a long poll.
 const FILE_MS = 120_000;
 const REST_MS = 1000; // Pause before the event stream is tried again that ended at once.
+const RETRY_MS = 10_000; // How long a write with an unknown outcome is retried: longer than a failover.
+const RETRY_PAUSE_MS = 250;
 const ADDRESSES = '/v1/nodes/addresses';
 
-/** Commands that must not be given twice when it is not known whether the first was carried out. */
+/** Commands that are unsafe to retry while the cluster ignores idempotency keys. */
 const ONCE = ['call_dial', 'call_transfer', 'call_join', 'wrap_up_more', 'task_next', 'case_call', 'lead_call'];
 
 /** True for an address of this computer. */
@@ -68,6 +70,8 @@ export class Link {
   #leaving = new AbortController();
   #endStream = () => {};
   #isOpen = true;
+  /** The cluster honours `Idempotency-Key`. An older node would reject it in the CORS preflight. */
+  #hasKeys = false;
   /** How long the last read took, in milliseconds. Timeouts grow with it. */
   latency = 0;
 
@@ -107,17 +111,19 @@ export class Link {
   }
 
   upload(path, body, mayRepeat) {
-    return this.#ask(path, { method: 'POST', body }, FILE_MS, mayRepeat);
+    return this.#submit(path, { method: 'POST', body }, FILE_MS, mayRepeat);
   }
 
-  /** Sends JSON. Only an idempotent request is retried on another node after a timeout. */
+  /** Sends JSON. A PUT, such as a draft, needs no key, and a late retry could overwrite a newer one. */
   write(method, path, body, isIdempotent) {
     const headers = { 'Content-Type': 'application/json' };
-    return this.#ask(path, { method, headers, body: JSON.stringify(body) }, COMMIT_MS, isIdempotent);
+    const options = { method, headers, body: JSON.stringify(body) };
+    if (method === 'PUT') return this.#ask(path, options, COMMIT_MS, isIdempotent);
+    return this.#submit(path, options, COMMIT_MS, isIdempotent);
   }
 
   remove(path) {
-    return this.#ask(path, { method: 'DELETE' }, COMMIT_MS, false);
+    return this.#submit(path, { method: 'DELETE' }, COMMIT_MS, false);
   }
 
   /**
@@ -196,6 +202,25 @@ export class Link {
     return AbortSignal.timeout(ms + ROUND_TRIPS * this.latency);
   }
 
+  /** Retries a write under one key until its outcome is known. Without keys, only an idempotent one is retried. */
+  async #submit(path, options, timeout, isIdempotent) {
+    if (!this.#hasKeys) return this.#ask(path, options, timeout, isIdempotent);
+    const keyed = { ...options, headers: { ...options.headers, 'Idempotency-Key': newId() } };
+    let deadline = null;
+    for (;;) {
+      try {
+        return await this.#ask(path, keyed, timeout, false);
+      } catch (error) {
+        // The rejection of a retry for load or quorum says nothing about the first attempt.
+        const inconclusive = deadline ? [429, 503, 504] : [504];
+        if (error instanceof Refused && !inconclusive.includes(error.status)) throw error;
+      }
+      if (deadline) await sleep(RETRY_PAUSE_MS);
+      deadline ??= performance.now() + RETRY_MS;
+      if (!this.#isOpen || performance.now() > deadline) throw new Silent(true);
+    }
+  }
+
   /** Tries each node once, in turn. */
   async #ask(path, options, timeout, mayRepeat) {
     let refused = null;
@@ -226,6 +251,7 @@ export class Link {
     const headers = { ...options.headers, Authorization: `Bearer ${this.#token}` };
     if (node === location.origin) headers['X-Requested-With'] = 'strowger';
     const answer = await fetch(node + path, { credentials: 'omit', signal, ...options, headers });
+    if (answer.ok) this.#hasKeys = answer.headers.has('Strowger-Idempotency-Window-Ms');
     if (answer.status === 204) return null;
     if ((answer.ok && options.isFile) || answer.headers.get('Content-Type')?.startsWith('audio/')) return answer.blob();
     const body = await answer.json();

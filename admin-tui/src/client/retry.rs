@@ -1,0 +1,73 @@
+//! Retries of a write whose outcome is unknown, under its idempotency key.
+
+use std::hash::{BuildHasher, RandomState};
+use std::time::{Duration, Instant};
+
+use strowger_api::{IDEMPOTENCY_WINDOW_HEADER, ops};
+
+use super::{Client, Missed};
+use crate::endpoint::Endpoint;
+use crate::limits;
+
+/// A status and body.
+type Outcome = Result<(u16, String), Missed>;
+
+/// 128 random bits: the operating system seeds `RandomState`.
+pub(super) fn new_key() -> String {
+    let random = RandomState::new();
+    format!("{:016x}{:016x}", random.hash_one(0), random.hash_one(1))
+}
+
+impl Client {
+    /// Resends to each node in turn, starting after `failed`. `None` if that is unsafe or brings no definite response.
+    pub(super) fn retry(
+        &self,
+        failed: usize,
+        began: Instant,
+        send: &dyn Fn(&Endpoint) -> Outcome,
+    ) -> Option<(Endpoint, u16, String)> {
+        let (nodes, until) = (self.nodes(), Instant::now() + limits::RETRY_PERIOD);
+        let mut unreachable = 0;
+        for (index, endpoint) in nodes.iter().enumerate().cycle().skip(failed + 1) {
+            if unreachable == nodes.len() || Instant::now() >= until {
+                break;
+            }
+            std::thread::sleep(limits::RETRY_PAUSE);
+            match self.idempotency_window(endpoint) {
+                None => unreachable += 1,
+                Some(window) if window < began.elapsed() => break,
+                Some(_) => match send(endpoint) {
+                    Ok((429 | 503 | 504, _)) | Err(_) => unreachable = 0,
+                    Ok((status, text)) => {
+                        self.attach(index);
+                        return Some((endpoint.clone(), status, text));
+                    }
+                },
+            }
+        }
+        None
+    }
+
+    /// How far back the cluster knows keys, which is zero before feature level 3. `None` if the node is unavailable.
+    fn idempotency_window(&self, endpoint: &Endpoint) -> Option<Duration> {
+        let mut request = self
+            .agent
+            .get(&endpoint.url(ops::node_addresses::OPERATION.path));
+        if let Some(token) = &self.access.token {
+            request = request.header("Authorization", token.header());
+        }
+        let request = request
+            .config()
+            .timeout_global(Some(limits::RETRY_PROBE_TIMEOUT))
+            .build();
+        let response = request
+            .call()
+            .ok()
+            .filter(|response| !response.status().is_server_error())?;
+        let ms = response
+            .headers()
+            .get(IDEMPOTENCY_WINDOW_HEADER)
+            .and_then(|value| value.to_str().ok()?.parse().ok());
+        Some(Duration::from_millis(ms.unwrap_or(0)))
+    }
+}
