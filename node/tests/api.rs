@@ -8,6 +8,7 @@ mod cases;
 mod clients;
 mod copies;
 mod desk;
+mod idempotency;
 mod jobs;
 mod lamps;
 mod live;
@@ -45,6 +46,7 @@ use strowger_core::ids::NodeId;
 use strowger_core::ports::Proposer;
 use strowger_core::state::command::Command;
 use strowger_core::state::engine::machine::encode_command;
+use strowger_core::state::engine::step::Failpoint;
 use strowger_core::state::{ExchangeMachine, SharedState};
 use strowger_http::api;
 use strowger_lookup::Lookups;
@@ -109,6 +111,10 @@ struct Bench {
 }
 
 async fn bench() -> Bench {
+    bench_with(None).await
+}
+
+async fn bench_with(failpoint: Option<Failpoint>) -> Bench {
     let folder = tempfile::tempdir().expect("a folder");
     let (api, cluster_port) = (free_port(), free_port());
     let text = format!(
@@ -121,7 +127,8 @@ async fn bench() -> Bench {
     let token = vault.admin_token(0);
     let state = SharedState::checked();
     let wakes = WakeHub::default();
-    let machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
+    let mut machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
+    machine.set_failpoint(failpoint);
     let mut settings = ClusterConfig::new(&config.data, bootstrap::cluster_address(&config));
     settings.journal_tables = strowger_analytics::journal_tables();
     let cluster = tokio::task::spawn_blocking(move || Cluster::open(settings, machine));

@@ -127,6 +127,18 @@ impl Api {
         answer(response)
     }
 
+    /// [`Api::post`] with an `Idempotency-Key`.
+    ///
+    /// # Errors
+    /// The transport's error if there was no response.
+    pub fn post_with_key(&self, path: &str, key: &str, body: &Value) -> Result<Answer, String> {
+        let request = self
+            .agent
+            .post(format!("{}{path}", self.base))
+            .header("authorization", format!("Bearer {}", self.token));
+        answer(request.header("idempotency-key", key).send_json(body))
+    }
+
     /// `DELETE path`.
     ///
     /// # Errors

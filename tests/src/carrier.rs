@@ -335,7 +335,7 @@ fn exchange(
 }
 
 /// A response with the headers that are copied from the request (RFC 3261 §8.2.6).
-fn answer(request: &Message, status: u16) -> Message {
+pub fn answer(request: &Message, status: u16) -> Message {
     let mut response = Message::new(format!("SIP/2.0 {status} Answer"));
     for name in ["Via", "Record-Route", "From", "To", "Call-ID", "CSeq"] {
         for value in request.all(name) {

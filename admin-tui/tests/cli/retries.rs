@@ -21,17 +21,18 @@ fn after_a_lost_response(header: &'static str) -> (i32, Vec<String>) {
                     continue;
                 }
             }
-            let body = r#"{"id":"1","outcome":"done","error":null,"call":"call_1"}"#;
+            let body = r#"{"id":"1","outcome":"done","error":null}"#;
             let _ = write!(
                 socket,
                 "HTTP/1.1 200 OK\r\n{header}Connection: close\r\nContent-Length: {}\r\n\r\n{body}",
                 body.len()
             );
+            let _ = socket.shutdown(std::net::Shutdown::Write);
             let _ = socket.read_to_end(&mut Vec::new());
         }
     });
     (
-        code(&run(&url, &["call", "dial", "1001", "1002"])),
+        code(&run(&url, &["call", "hangup", "call_1"])),
         keys.try_iter().collect(),
     )
 }

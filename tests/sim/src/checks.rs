@@ -438,6 +438,7 @@ impl World {
         }
         self.check_events();
         self.check_delivery(&disk);
+        self.check_idempotency(&disk);
         self.check_jobs(&state.read(), &disk);
         self.check_erasures();
         self.check_upgraded(&state.read());

@@ -27,6 +27,7 @@
 //! | `faults` | the faults |
 //! | `zones` | zone loss, and the invariants of failback |
 //! | `apply_faults` | panics and read errors in `apply`, the fence and the repair |
+//! | `idempotency` | retries that race for an idempotency key |
 //! | `rejections` | the invariant that a rejected call never rings |
 //! | `checks` | the properties that must hold all the same |
 //! | `readers` | clients that read the events at changing nodes |
@@ -66,6 +67,7 @@ mod erasure;
 mod exchange;
 mod faults;
 mod follow_me;
+mod idempotency;
 mod jobs;
 mod liveness;
 mod networks;

@@ -58,6 +58,9 @@ pub fn operate(sim: &Sim) {
         world.after(pause, Event::Operate);
     }
     sim.propose_at_any_node(|world, _, state| choose(world, state));
+    sim.propose_at_any_node(|world, _, state| {
+        (!world.calm && state.has_level(3)).then(|| crate::idempotency::retry(world))
+    });
 }
 
 /// An action as a command.

@@ -64,6 +64,7 @@ mod flows;
 mod follow_me;
 mod golden_interface;
 mod hours;
+mod idempotency;
 mod import_undo;
 mod imports;
 mod in_kernel;

@@ -18,6 +18,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         &[
             "crm/participant",
             "crm/personal_data",
+            "operations/idempotency",
             "state/command",
             "state/command/action",
             "state/command/import",

@@ -68,6 +68,7 @@ mod golden;
 mod hold;
 mod host;
 mod hours;
+mod idempotency;
 mod import_undo;
 mod jobs;
 mod join;

@@ -1,0 +1,84 @@
+//! Retries that race for an idempotency key from any node, and the `idempotency` invariant.
+
+use std::collections::BTreeSet;
+
+use strowger_core::operations::idempotency::{
+    IdempotencyRow, KeyedRequest, KeyedResponse, KeyedStep,
+};
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::security::access::{AuditRow, Author};
+use strowger_core::state::command::{AuthoredCommand, Command};
+use strowger_core::state::decode_row;
+
+use crate::world::World;
+
+/// How long clients use one key, ms.
+const KEY_MS: u64 = 15_000;
+const OPERATION: &str = "keyed step";
+
+/// One of two steps, or the response. The effect of a step is its audit entry.
+pub fn retry(world: &mut World) -> Command {
+    let author = Author::Admin { renewals: 0 };
+    let request = KeyedRequest {
+        key: u128::from(world.now() / KEY_MS).to_be_bytes(),
+        fingerprint: [0; 16],
+        execution: world.chance.within(0, 3) / 3,
+    };
+    match world.chance.within(0, 2) {
+        2 => Command::CompleteRequest(Box::new(KeyedResponse {
+            author,
+            request,
+            steps: 1,
+            status: 200,
+            response: None,
+        })),
+        id => Command::Given(AuthoredCommand {
+            author,
+            what: OPERATION.to_owned(),
+            on: label(request, id),
+            command: Box::new(Command::Tick),
+            reason: None,
+            idempotency: Some(Box::new(KeyedStep {
+                request,
+                id,
+                checkpoint: None,
+            })),
+        }),
+    }
+}
+
+fn label(request: KeyedRequest, step: u64) -> String {
+    format!("step {step} of key {}", u128::from_be_bytes(request.key))
+}
+
+impl World {
+    /// No step ran twice or after the response, and every journalled step ran.
+    pub fn check_idempotency(&mut self, disk: &impl RowsRead) {
+        let values = |table| {
+            disk.scan(table, &[], None, usize::MAX)
+                .into_iter()
+                .map(|(_, value)| value)
+        };
+        let mut effects = BTreeSet::new();
+        for entry in values(Table::Audit).filter_map(|value| decode_row::<AuditRow>(&value)) {
+            if entry.what == OPERATION && !effects.insert(entry.on.clone()) {
+                self.broken("idempotency", format!("{} ran twice", entry.on));
+            }
+        }
+        for row in
+            values(Table::Idempotency).filter_map(|value| decode_row::<IdempotencyRow>(&value))
+        {
+            self.count("idempotency keys");
+            let is_lost = row
+                .steps
+                .iter()
+                .any(|step| !effects.contains(&label(row.request, step.id)));
+            if is_lost || row.status.is_some() && row.steps.len() > 1 {
+                self.broken(
+                    "idempotency",
+                    format!("the journal contradicts the effects: {row:?}"),
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! Dials that are retried with an `Idempotency-Key` while nodes are killed, counted at the carrier.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{SocketAddr, UdpSocket};
+use std::sync::{Arc, Mutex, mpsc};
+use std::time::{Duration, Instant};
+
+use serde_json::json;
+use strowger_tests::api::Api;
+use strowger_tests::carrier::answer;
+use strowger_tests::cluster::Cluster;
+use strowger_tests::phone::message::{Message, description};
+use strowger_tests::poll::eventually;
+
+const SOON: Duration = Duration::from_secs(60);
+const ROUNDS: usize = 40;
+const BURST: usize = 25;
+const SITE: &str = r#"
+cluster = { service_addresses = ["127.0.0.1", "127.0.0.2", "127.0.0.3"] }
+tenant = { name = "t", domain = "t.invalid", country = "49" }
+trunk = [{ name = "out", destinations = ["sip:127.0.0.50:5070"], sources = ["127.0.0.50/32"], channels = 200, qualify_s = 0 }]
+extension = [{ range = "1000-1024", contact = "sip:{id}@127.0.0.60:5080", qualify_s = 0 }]
+route = [{ prefix = "9", strip = 1, trunk = "out" }]
+"#;
+
+/// Phones that ring until `answers` is set.
+#[derive(Default)]
+struct FarSide {
+    answers: bool,
+    /// Call-IDs by called number.
+    calls: BTreeMap<String, BTreeSet<String>>,
+}
+
+fn far_side(address: &str, answers: bool) -> Arc<Mutex<FarSide>> {
+    let address: SocketAddr = address.parse().expect("an address");
+    let socket = UdpSocket::bind(address).expect("a free port");
+    socket
+        .set_read_timeout(Some(Duration::from_millis(20)))
+        .expect("a timeout");
+    let shared = Arc::new(Mutex::new(FarSide {
+        answers,
+        ..FarSide::default()
+    }));
+    let weak = Arc::downgrade(&shared);
+    std::thread::spawn(move || {
+        let respond = |request: &Message, status: u16, to: SocketAddr| {
+            let mut response =
+                answer(request, status).with("Contact", format!("<sip:far@{address}>"));
+            if status == 200 && request.method() == Some("INVITE") {
+                response = response.with_sdp(description(address.ip(), 40_000, "sendrecv", 1));
+            }
+            // The node may be dead.
+            let _ = socket.send_to(&response.bytes(), to);
+        };
+        let (mut buffer, mut ringing) = (vec![0; 65_535], BTreeMap::new());
+        while let Some(shared) = weak.upgrade() {
+            let received = socket.recv_from(&mut buffer).ok();
+            let mut side = shared.lock().expect("no panic");
+            if let Some((length, from)) = received
+                && let Some(request) = Message::parse(&buffer[..length])
+            {
+                match request.method() {
+                    None | Some("ACK") => {}
+                    Some("INVITE") => {
+                        side.calls
+                            .entry(request.user("To"))
+                            .or_default()
+                            .insert(request.call_id());
+                        respond(&request, 180, from);
+                        ringing.insert(request.call_id(), (request, from));
+                    }
+                    Some(_) => {
+                        respond(&request, 200, from);
+                        if let Some((invite, _)) = ringing.remove(&request.call_id()) {
+                            respond(&invite, 487, from);
+                        }
+                    }
+                }
+            }
+            while side.answers
+                && let Some((_, (invite, from))) = ringing.pop_first()
+            {
+                respond(&invite, 200, from);
+            }
+        }
+    });
+    shared
+}
+
+/// Tries the nodes in turn. Returns the call, and how long the retries took if there were any.
+fn dial(nodes: &[Api], first: usize, customer: usize) -> (String, Option<Duration>) {
+    let (extension, to) = (
+        (1000 + customer % BURST).to_string(),
+        format!("9030555{customer:04}"),
+    );
+    let body = json!({"id": "click", "type": "call_dial", "extension": extension, "to": to});
+    let (mut nodes, mut failed_at) = (nodes.iter().cycle().skip(first), None);
+    let response = eventually(SOON, "a node responds", || {
+        let response = nodes
+            .next()?
+            .post_with_key("/v1/commands", &to, &body)
+            .ok()
+            .filter(|one| one.status < 500);
+        if response.is_none() {
+            failed_at.get_or_insert_with(Instant::now);
+        }
+        response
+    });
+    let call = response.json["call"]
+        .as_str()
+        .unwrap_or_else(|| panic!("{}", response.text));
+    (call.to_owned(), failed_at.as_ref().map(Instant::elapsed))
+}
+
+/// The agents answer after the failover, because a leg that rings when its node dies is cancelled and redialled.
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn a_thousand_retried_dials_ring_once_each() {
+    let mut cluster = Cluster::start_with("dials.toml", |folder| {
+        std::fs::write(folder.join("dials.toml"), SITE).expect("writable")
+    });
+    let (agents, carrier) = (
+        far_side("127.0.0.60:5080", false),
+        far_side("127.0.0.50:5070", true),
+    );
+    let mut retries = Vec::new();
+    for round in 0..ROUNDS {
+        let (nodes, victim) = (cluster.apis(), round % 3);
+        let (sender, results) = mpsc::channel();
+        agents.lock().expect("no panic").answers = false;
+        for slot in 0..BURST {
+            let (nodes, sender, customer) = (nodes.clone(), sender.clone(), round * BURST + slot);
+            std::thread::spawn(move || {
+                // Staggered, so that the kill finds requests in every phase.
+                std::thread::sleep(Duration::from_millis((slot * (round % 4)) as u64));
+                sender
+                    .send((customer, dial(&nodes, victim, customer)))
+                    .expect("the test waits");
+            });
+        }
+        drop(sender);
+        let mut dialled = vec![results.recv().expect("a response")];
+        cluster.kill(victim as u64 + 1);
+        dialled.extend(results);
+        assert_eq!(dialled.len(), BURST);
+        agents.lock().expect("no panic").answers = true;
+        eventually(SOON, "every customer is rung", || {
+            (carrier.lock().ok()?.calls.len() == (round + 1) * BURST).then_some(())
+        });
+        let survivor = &nodes[(victim + 1) % 3];
+        for (customer, (call, retry)) in dialled {
+            retries.extend(retry);
+            assert_eq!(dial(&nodes, victim + 2, customer).0, call);
+            survivor
+                .post(
+                    "/v1/commands",
+                    &json!({"id": "end", "type": "call_hangup", "call": call}),
+                )
+                .expect("a response");
+        }
+        eventually(SOON, "no other call exists", || {
+            survivor.list("/v1/calls").filter(Vec::is_empty)
+        });
+        cluster.restart(victim as u64 + 1);
+    }
+    let carrier = carrier.lock().expect("no panic");
+    let twice: Vec<_> = carrier
+        .calls
+        .iter()
+        .filter(|(_, calls)| calls.len() > 1)
+        .collect();
+    assert!(twice.is_empty(), "{twice:?}");
+    assert!(
+        retries.len() >= ROUNDS,
+        "only {} requests were retried",
+        retries.len()
+    );
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+    retries.sort();
+    println!(
+        "{} retried dials: median {:?}, maximum {:?}",
+        retries.len(),
+        retries[retries.len() / 2],
+        retries.last()
+    );
+}
