@@ -133,7 +133,7 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
         46..=54 if state.has_level(3) && world.plan.customers == 0 => {
             crate::follow_me::change(world)
         }
-        88..=99 if state.has_level(3) && world.plan.customers == 0 => {
+        55..=64 if state.has_level(3) && world.plan.customers == 0 => {
             crate::call_control::command(world, state)
         }
         42..=44 => change_site(world, state),

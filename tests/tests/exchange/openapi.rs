@@ -81,10 +81,13 @@ fn generated_client_dials_transfers_and_pops() {
 
     succeed(cluster.client().args(["agent", "sign-in", "a1"]));
     assert!(phones[2].call(cluster.service(0), "4008").answered(SOON));
-    let pop =
-        example("events.md", "Screen pop", "python").replace("flush=True)", "flush=True); break");
+    let pop = example("events.md", "Screen pop", "python")
+        .replace("flush=True)", "flush=True); ring.agent == 'a1' and exit()");
     let popped = succeed(command(&tools, &cluster, "python", &pop).env("CURSOR", "0"));
-    assert_eq!(popped, "a1 1004 None");
+    assert!(
+        popped.contains("1004 1003 None") && popped.ends_with("1001 1004 None"),
+        "{popped}"
+    );
 
     let rejected = cluster
         .api(1)
