@@ -226,6 +226,7 @@ async fn desktop_presence_follows_the_reports() {
         world.propose(Command::TokenCreate {
             spec,
             lasts_ms: None,
+            options: Default::default(),
         })
     });
     for (is_reported, seconds, expected) in [

@@ -726,9 +726,9 @@ shapes! {
     /// An access token.
     TOKEN: ["TOKEN" "id", "NAME" "name", "ROLE" "role", "AGENT" "agent", "QUEUES" "queues",
         "CLIENT" "client", "CREATED" "created_at", "BY" "created_by", "EXPIRES" "expires_at",
-        "EXTENSION" "extension"],
+        "EXTENSION" "extension", "AMI" "ami", "AUTO-ANSWER" "auto_answer"],
         csv ["id" "name" "role" "tenant" "agent" "queues" "client" "created_at" "created_by"
-            "expires_at" "extension"];
+            "expires_at" "extension" "ami" "auto_answer"];
     /// An access token that was just created.
     NEW_TOKEN: ["TOKEN" "token", "EXPIRES" "expires_at"],
         csv ["token" "id" "expires_at"];

@@ -27,6 +27,12 @@ pub struct Token {
     /// Client scope.
     #[serde(default)]
     pub client: Option<String>,
+    /// It supports AMI's MD5 login.
+    #[serde(default)]
+    pub ami: bool,
+    /// It has the auto-answer grant.
+    #[serde(default)]
+    pub auto_answer: bool,
     /// When it was created.
     pub created_at: String,
     /// Name of the token that created it.
@@ -59,6 +65,12 @@ pub struct TokenRequest {
     /// Lifetime in days; if omitted, valid until revoked.
     #[serde(default)]
     pub days: Option<u64>,
+    /// Enables AMI's MD5 login, for which the secret is stored encrypted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ami: bool,
+    /// Lets a supervisor make the phones in its scope auto-answer.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub auto_answer: bool,
 }
 
 /// A token that was just created. Its secret is shown only here.

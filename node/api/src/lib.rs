@@ -141,7 +141,7 @@ pub use self::lead_lists::{
     LeadList, LeadListEdit, LeadRequest, LeadTreatment, RecycleRequest, TaskLead,
 };
 pub use self::limits::{Ban, Limit, LimitReport, LimitedCall, ManualBan, NewBan};
-pub use self::live::{Agent, AgentParty, Call, Leg, Queue, Registration};
+pub use self::live::{Agent, AgentParty, Call, Leg, Queue, QueueMembership, Registration};
 pub use self::live_changes::{LiveChanges, LiveList, RemovedRow};
 pub use self::mailboxes::{ForwardVoicemail, Mailbox, VoicemailMessage};
 pub use self::network::{CertificateUpload, IceServer, InstalledCertificate};
@@ -443,6 +443,67 @@ pub enum Action {
         agent: String,
         /// Extension to sign in at.
         extension: Option<String>,
+    },
+    /// Logs an agent in to one queue, signing in if needed. A queue that the agent does not serve gets a 24-hour loan.
+    QueueJoin {
+        /// Agent id.
+        agent: String,
+        /// Queue name.
+        queue: String,
+        /// Ready agents with a lower penalty get offers first.
+        #[serde(default)]
+        penalty: u32,
+        /// Joins paused.
+        #[serde(default)]
+        paused: bool,
+        /// Reason code of the pause; defaults to the first one configured.
+        reason: Option<String>,
+        /// The `Interface` that AMI reports.
+        interface: Option<String>,
+        /// The `StateInterface` that AMI reports.
+        state_interface: Option<String>,
+        /// The `MemberName` that AMI reports.
+        member_name: Option<String>,
+    },
+    /// Logs an agent out of one queue, and ends a loan to it. Leaving the last queue signs the agent out.
+    QueueLeave {
+        /// Agent id.
+        agent: String,
+        /// Queue name.
+        queue: String,
+    },
+    /// Pauses or unpauses an agent in a queue.
+    QueuePause {
+        /// Agent id.
+        agent: String,
+        /// Queue name; by default, all that the agent has joined.
+        queue: Option<String>,
+        /// False unpauses.
+        paused: bool,
+        /// Reason code of the pause; defaults to the first one configured.
+        reason: Option<String>,
+    },
+    /// Sets an agent's penalty in a queue, until logout.
+    QueuePenalty {
+        /// Agent id.
+        agent: String,
+        /// Queue name; by default, all that the agent has joined.
+        queue: Option<String>,
+        /// Ready agents with a lower penalty get offers first.
+        penalty: u32,
+    },
+    /// Resets the counters that AMI reports for a queue. Statistics and reports are unaffected.
+    QueueReset {
+        /// Queue name.
+        queue: String,
+    },
+    /// Sends a `UserEvent` to the unscoped AMI clients of all nodes.
+    UserEvent {
+        /// Event name.
+        name: String,
+        /// Further headers, each as `Name: value`.
+        #[serde(default)]
+        headers: Vec<String>,
     },
     /// Signs an agent out; an active call continues.
     AgentSignOut {

@@ -79,6 +79,20 @@ pub struct Agent {
     /// Queues the agent is lent to, with the time each loan ends.
     #[serde(default)]
     pub loans: BTreeMap<String, String>,
+    /// The queues that the agent has left, is paused in or has a penalty in.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub memberships: BTreeMap<String, QueueMembership>,
+}
+
+/// An agent's state in one queue, until sign-out.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct QueueMembership {
+    /// False if the agent has logged out of the queue.
+    pub joined: bool,
+    /// The reason code, if the agent is paused in the queue.
+    pub paused: Option<String>,
+    /// Ready agents with a lower penalty get offers first.
+    pub penalty: u32,
 }
 
 /// The other party of an agent's call, or a party that replaced another in a call.

@@ -136,6 +136,8 @@ mod tests {
             .insert("1001".into(), ExtensionSpec::default());
         let token = |ends_at: u64| TokenRow {
             is_session: false,
+            ami: false,
+            auto_answer: false,
             id: TokenId(77),
             spec: spec.clone(),
             created_at: TimeMs(0),

@@ -593,6 +593,7 @@ async fn a_token_and_its_stream_end_in_time() {
     let create = Command::TokenCreate {
         spec,
         lasts_ms: Some(700),
+        options: Default::default(),
     };
     let given = Command::Given(AuthoredCommand {
         author: Author::Admin { renewals: 0 },

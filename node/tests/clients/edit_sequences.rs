@@ -144,6 +144,7 @@ impl Run {
         let Reply::Token { token, .. } = world.propose(Command::TokenCreate {
             spec: scope.clone(),
             lasts_ms: None,
+            options: Default::default(),
         }) else {
             panic!("the token is refused");
         };

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::acd::membership::QueueMembership;
 use crate::conversation::Inbox;
 use crate::desktop::session::DesktopSession;
 use crate::ids::{AgentId, CallId, Extension, QueueName, TenantId};
@@ -109,6 +110,9 @@ pub struct AgentRow {
     /// The queues that the agent is lent to, and until when.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub loans: BTreeMap<QueueName, TimeMs>,
+    /// Per-queue state, until sign-out.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub memberships: BTreeMap<QueueName, QueueMembership>,
     /// Requested wrap-up.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub manual_wrap_up: Option<ManualWrapUp>,
@@ -215,6 +219,7 @@ impl AgentRow {
             workplace: DesktopSession::default(),
             counted_pause: None,
             loans: BTreeMap::new(),
+            memberships: BTreeMap::new(),
             inbox: Inbox::default(),
         }
     }

@@ -83,27 +83,35 @@ pub struct AgentRankFactors {
     pub place: u32,
 }
 
-/// An agent's turn in a queue: the lowest is asked first; equal ones by id.
+/// An agent's turn in a queue, by penalty and then by strategy: the lowest is asked first; equal ones by id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct AgentRank(pub u64, pub u64);
+pub struct AgentRank(pub u32, pub u64, pub u64);
+
+impl AgentRank {
+    /// The same turn among the agents with this penalty.
+    #[must_use]
+    pub fn with_penalty(self, penalty: u32) -> Self {
+        Self(penalty, self.1, self.2)
+    }
+}
 
 /// The turn of an agent by a strategy.
 pub fn agent_rank(strategy: Strategy, agent: &AgentId, factors: &AgentRankFactors) -> AgentRank {
     let idle = factors.idle_since.0;
     match strategy {
-        Strategy::LongestIdle | Strategy::RingAll => AgentRank(idle, 0),
-        Strategy::RoundRobin => AgentRank(factors.last_offer, idle),
-        Strategy::FewestCalls => AgentRank(factors.calls, idle),
-        Strategy::LeastTalk => AgentRank(factors.talk_ms, idle),
-        Strategy::Linear => AgentRank(u64::from(factors.place), 0),
-        Strategy::Random => AgentRank(draw(idle, agent.as_str().as_bytes()), 0),
+        Strategy::LongestIdle | Strategy::RingAll => AgentRank(0, idle, 0),
+        Strategy::RoundRobin => AgentRank(0, factors.last_offer, idle),
+        Strategy::FewestCalls => AgentRank(0, factors.calls, idle),
+        Strategy::LeastTalk => AgentRank(0, factors.talk_ms, idle),
+        Strategy::Linear => AgentRank(0, u64::from(factors.place), 0),
+        Strategy::Random => AgentRank(0, draw(idle, agent.as_str().as_bytes()), 0),
     }
 }
 
 /// Where the strategy `random` begins for a call: with the first agent at or after this place,
 /// going round. An agent's place is drawn anew each time the agent becomes idle.
 pub fn random_start(index: u64, call: u64) -> AgentRank {
-    AgentRank(draw(index, &call.to_be_bytes()), 0)
+    AgentRank(0, draw(index, &call.to_be_bytes()), 0)
 }
 
 /// A number drawn from the log: every node draws the same.

@@ -11,6 +11,7 @@ use std::ops::Bound;
 
 use super::agent::AgentRow;
 use super::assignment::{AgentRank, AgentRankFactors, Precedence, PriorityFactors, agent_rank};
+use super::membership::QueueOverrides;
 use crate::ids::{AgentId, CallId, QueueName, TenantId};
 use crate::limits;
 use crate::site::{Site, Strategy};
@@ -53,6 +54,28 @@ pub struct PoolPresence {
     pub working: bool,
     /// Everything that the agent's turn depends on; `None` if the agent could not take a call now.
     pub ready: Option<AgentRankFactors>,
+    /// Per-queue logouts, pauses and penalties.
+    pub overrides: QueueOverrides,
+}
+
+impl PoolPresence {
+    /// The agent's penalty in a pool.
+    pub fn penalty_in(&self, pool: &AgentPool) -> u32 {
+        self.overrides
+            .penalties
+            .get(&pool.queue.1)
+            .copied()
+            .unwrap_or(0)
+    }
+
+    fn serves_pool(&self, pool: &AgentPool) -> bool {
+        !self.overrides.excluded.contains(&pool.queue.1)
+    }
+
+    fn rank_in(&self, pool: &AgentPool, agent: &AgentId) -> Option<AgentRank> {
+        let factors = self.ready.as_ref().filter(|_| self.serves_pool(pool))?;
+        Some(agent_rank(pool.strategy, agent, factors).with_penalty(self.penalty_in(pool)))
+    }
 }
 
 /// Where a caller seeks an agent.
@@ -209,11 +232,15 @@ impl Dispatch {
 
     /// The precedence of the first caller whom this agent could serve.
     pub fn top_precedence_for(&self, key: &Of<AgentId>, now: TimeMs) -> Option<Precedence> {
-        self.agents.get(key)?;
+        let presence = self.agents.get(key)?;
         let pools = self
             .of_agent
             .get(key)?
             .iter()
+            .filter(|id| {
+                self.pool(**id)
+                    .is_some_and(|pool| presence.serves_pool(pool))
+            })
             .map(|id| AgentSearch::Pool(*id));
         pools
             .filter_map(|search| Some(self.next_caller(&search, PoolCursor::Start, now)?.0))
@@ -239,15 +266,15 @@ impl Dispatch {
             let Some(pool) = self.pools.get_mut(*id) else {
                 continue;
             };
-            if let Some(factors) = before.as_ref().and_then(|one| one.ready.as_ref()) {
-                let turn = agent_rank(pool.strategy, &key.1, factors);
+            if let Some(turn) = before.as_ref().and_then(|one| one.rank_in(pool, &key.1)) {
                 pool.ready.remove(&(turn, key.1.clone()));
             }
-            if let Some(factors) = presence.as_ref().and_then(|one| one.ready.as_ref()) {
-                let turn = agent_rank(pool.strategy, &key.1, factors);
+            if let Some(turn) = presence.as_ref().and_then(|one| one.rank_in(pool, &key.1)) {
                 pool.ready.insert((turn, key.1.clone()));
             }
-            let working = presence.as_ref().is_some_and(|one| one.working);
+            let working = presence
+                .as_ref()
+                .is_some_and(|one| one.working && one.serves_pool(pool));
             if working {
                 pool.working.insert(key.1.clone());
             } else {

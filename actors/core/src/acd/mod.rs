@@ -9,6 +9,7 @@ pub mod dispatch;
 pub mod estimator;
 pub mod explanation;
 pub mod last_contact;
+pub mod membership;
 pub mod monitoring;
 pub mod outage;
 pub mod rules;

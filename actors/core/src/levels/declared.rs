@@ -32,6 +32,11 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("Site.routed_networks", 3),
     ("AskSpec.accept", 3),
     ("AttachmentRow.hash", 3),
+    ("AgentRow.memberships", 3),
+    ("FigureRow.at_reset", 3),
+    ("Command::TokenCreate.options", 3),
+    ("TokenRow.ami", 3),
+    ("TokenRow.auto_answer", 3),
     ("AuditRow.reason", 3),
     ("Given.reason", 3),
     ("Given.idempotency", 3),
@@ -231,6 +236,7 @@ variants! {
         2: Capacity Away;
         3: NoInbox;
     }
+    crate::acd::membership::MembershipChange as MembershipChange { 3: Join Leave Pause Unpause Penalty; }
     crate::acd::monitoring::MonitorMode as Listens { 1: Hears Whispers Joins TakesOver; }
     crate::acd::skill::SkillRule as SkillRule { 1: Anyone AtLeast All Either; }
     crate::acd::wait_reason::WaitReason as Hindrance { 1: NobodyAtWork AllBusy Skills Kept; }
@@ -493,7 +499,8 @@ variants! {
            Listen Join Record Answer Decline Hold AskForSecret Leave Outcome Note Offer Guide
            EndWrapUp Help HelpSeen Message;
         2: SetData Leg Connect;
-        3: Redirect SendDtmf StartWrapUp Distribute FollowMe;
+        3: Redirect SendDtmf StartWrapUp Distribute FollowMe
+           Membership ResetQueue UserEvent;
     }
     crate::state::command::Command as Command {
         1: Tick NodeUp NodeDown SiteApply Register CallArrived CallObserved Act Crm Released Compare

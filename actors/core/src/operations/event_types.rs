@@ -13,6 +13,7 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
     ("agent.help_seen", "the help request was acknowledged", ""),
     ("agent.lent", "the agent was lent to a queue", "queue until_at"),
     ("agent.loan_ended", "the loan expired or was ended", "queue"),
+    ("agent.membership", "the agent's state in one queue changed", "queue state reason #penalty"),
     ("agent.message", "the agent received a message", "from text"),
     ("agent.missed", "the agent missed too many offers", "#missed"),
     ("agent.outcome_missing", "wrap-up ended without an outcome", "call queue"),

@@ -1,8 +1,8 @@
 //! Access tokens, their roles, and the audit trail, as rows.
 //!
 //! Of a token only the hash of its secret is stored, so nobody can read a token from the state, a
-//! backup or the log. A token never gets another role, agent or queues: it is revoked, and another
-//! one is made.
+//! backup or the log. AMI's MD5 login needs the secret itself, so AMI tokens also store it encrypted.
+//! A token never gets another role, agent or queues: it is revoked, and another one is made.
 
 use std::collections::BTreeSet;
 
@@ -50,6 +50,23 @@ pub struct TokenRow {
     /// True for a login session of the user with its name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_session: bool,
+    /// Its secret is stored encrypted, for AMI's MD5 login.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub ami: bool,
+    /// It may make the phones in its scope auto-answer.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub auto_answer: bool,
+}
+
+/// The options of a new token for CTI connectors.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TokenOptions {
+    /// The secret, encrypted under [`TokenSpec::ami_secret_name`].
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub ami_secret: Option<Vec<u8>>,
+    /// Grants auto-answer.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub auto_answer: bool,
 }
 
 impl TokenRow {
@@ -95,6 +112,11 @@ pub struct TokenSpec {
 }
 
 impl TokenSpec {
+    /// The name of its encrypted secret. The token's id is not yet known when that is encrypted.
+    pub fn ami_secret_name(&self) -> Extension {
+        Extension::from(format!("ami {}", blake3::hash(&self.hash).to_hex()))
+    }
+
     /// The role as users see it.
     pub fn role_name(&self) -> &'static str {
         let role = if self.is_client_admin {

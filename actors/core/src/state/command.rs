@@ -239,6 +239,9 @@ pub enum Command {
         spec: TokenSpec,
         /// How long it is valid, ms; `None` = until it is revoked.
         lasts_ms: Option<u64>,
+        /// Options for CTI connectors.
+        #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+        options: crate::security::access::TokenOptions,
     },
     /// Revokes an access token.
     TokenRevoke {

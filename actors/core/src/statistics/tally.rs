@@ -568,6 +568,54 @@ pub struct StatsRow {
     /// What was subtracted from `tally` as spam or duplicate. Metrics add it back, since a counter must not fall.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub retracted: Option<Box<StatsCounters>>,
+    /// A queue's totals at the last reset of its AMI counters.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub at_reset: Option<QueueTotals>,
+}
+
+/// The counters of a queue that AMI shows.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueueTotals {
+    /// Answered calls.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub answered: u64,
+    /// Those within the service level target.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub answered_in_target: u64,
+    /// Abandoned calls.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub abandoned: u64,
+    /// Those within the service level target.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub abandoned_in_target: u64,
+    /// The wait of answered calls.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub answered_wait_ms: u64,
+    /// Talk time.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub talk_ms: u64,
+    /// Hold time.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub hold_ms: u64,
+}
+
+impl QueueTotals {
+    /// What was counted after `start`.
+    pub fn between(start: &Self, end: &StatsCounters) -> Self {
+        Self {
+            answered: end.answered.saturating_sub(start.answered),
+            answered_in_target: end
+                .answered_in_target
+                .saturating_sub(start.answered_in_target),
+            abandoned: end.abandoned.saturating_sub(start.abandoned),
+            abandoned_in_target: end
+                .abandoned_in_target
+                .saturating_sub(start.abandoned_in_target),
+            answered_wait_ms: end.answered_wait_ms.saturating_sub(start.answered_wait_ms),
+            talk_ms: end.talk_ms.saturating_sub(start.talk_ms),
+            hold_ms: end.hold_ms.saturating_sub(start.hold_ms),
+        }
+    }
 }
 
 impl StatsRow {
@@ -579,6 +627,7 @@ impl StatsRow {
             tally: StatsCounters::default(),
             pace: None,
             retracted: None,
+            at_reset: None,
         }
     }
 }

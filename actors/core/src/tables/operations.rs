@@ -284,7 +284,7 @@ pub const SECRET: Declaration<()> = Declaration {
     client: Client::None,
     subject: Subject::None,
     parent: None,
-    retention: Retention::Until("their extension, phone, trunk or account is removed"),
+    retention: Retention::Until("their extension, phone, trunk, account or token is removed"),
 };
 
 pub const BAN: Declaration<BanRow, BanKey> = Declaration {

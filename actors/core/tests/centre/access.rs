@@ -26,7 +26,11 @@ pub fn spec(role: Role, name: &str) -> TokenSpec {
 }
 
 fn create(spec: TokenSpec, lasts_ms: Option<u64>) -> Command {
-    Command::TokenCreate { spec, lasts_ms }
+    Command::TokenCreate {
+        spec,
+        lasts_ms,
+        options: Default::default(),
+    }
 }
 
 /// Makes a token as the operator does, with the admin token.

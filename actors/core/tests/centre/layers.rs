@@ -130,6 +130,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         &[
             "acd/rules/abandoned",
             "acd/rules/agents",
+            "acd/rules/membership",
             "acd/rules/callback",
             "acd/rules/manual_wrap_up",
             "acd/rules/route_wait",
@@ -316,6 +317,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         &[
             "acd/rules/assign",
             "acd/rules/loans",
+            "acd/rules/queue_login",
             "acd/rules/silent_guests",
             "call/rules/actions",
             "call/rules/answer_confirmation",

@@ -60,7 +60,11 @@ fn act_for(world: &mut World, queue: &str, action: Action) -> Reply {
         extension: None,
     };
     let lasts_ms = None;
-    let made = world.propose(Command::TokenCreate { spec, lasts_ms });
+    let made = world.propose(Command::TokenCreate {
+        spec,
+        lasts_ms,
+        options: Default::default(),
+    });
     let Reply::Token { token, .. } = made else {
         panic!("no token: {made:?}");
     };

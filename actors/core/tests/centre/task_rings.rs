@@ -74,6 +74,7 @@ fn only_the_agent_who_asks_need_not_pick_up() {
         let made = world.propose(Command::TokenCreate {
             spec,
             lasts_ms: None,
+            options: Default::default(),
         });
         let Reply::Token { token, .. } = made else {
             panic!("no token: {made:?}");

@@ -1,7 +1,7 @@
 //! `strowger queue …`: queues and their members.
 
 use serde_json::Value;
-use strowger_api::ops;
+use strowger_api::{Action, ops};
 
 use super::agent::{NameMatchMode, run_for_agent};
 use super::queue_log;
@@ -47,8 +47,66 @@ pub enum QueueVerb {
         /// Agent ID or name
         agent: String,
     },
+    /// Log an agent in to one queue, until sign-out
+    Join(MemberArgs),
+    /// Log an agent out of one queue; leaving the last one signs the agent out
+    Leave(MemberArgs),
+    /// Pause an agent in one queue
+    Pause {
+        /// Queue and agent.
+        #[command(flatten)]
+        member: MemberArgs,
+        /// Reason code; defaults to the first one configured
+        #[arg(long, value_name = "TEXT")]
+        reason: Option<String>,
+    },
+    /// End an agent's pause in one queue
+    Unpause(MemberArgs),
+    /// Set an agent's penalty in one queue, until logout
+    Penalty {
+        /// Queue and agent.
+        #[command(flatten)]
+        member: MemberArgs,
+        /// Ready agents with a lower penalty get offers first
+        penalty: u32,
+    },
     #[command(flatten)]
     Edit(edit::ObjectVerb),
+}
+
+/// An agent in a queue.
+#[derive(Debug, clap::Args)]
+pub struct MemberArgs {
+    /// Queue name
+    queue: String,
+    /// Agent ID or name
+    agent: String,
+}
+
+impl MemberArgs {
+    fn act(
+        &self,
+        session: &Session,
+        action: impl Fn(String, String) -> Action,
+    ) -> Result<Exit, Failure> {
+        run_for_agent(session, &self.agent, NameMatchMode::Name, |agent| {
+            session.act(action(agent.to_owned(), self.queue.clone()))
+        })
+    }
+
+    fn pause(
+        &self,
+        session: &Session,
+        paused: bool,
+        reason: Option<&str>,
+    ) -> Result<Exit, Failure> {
+        self.act(session, |agent, queue| Action::QueuePause {
+            agent,
+            queue: Some(queue),
+            paused,
+            reason: reason.map(str::to_owned),
+        })
+    }
 }
 
 /// Runs a verb of queues.
@@ -74,6 +132,28 @@ pub fn queue(session: &Session, verb: QueueVerb) -> Result<Exit, Failure> {
         QueueVerb::RemoveAgent { queue, agent } => {
             run_for_agent(session, &agent, NameMatchMode::Name, |agent| {
                 edit::remove_agent(session, &queue, agent)
+            })
+        }
+        QueueVerb::Join(member) => member.act(session, |agent, queue| Action::QueueJoin {
+            agent,
+            queue,
+            penalty: 0,
+            paused: false,
+            reason: None,
+            interface: None,
+            state_interface: None,
+            member_name: None,
+        }),
+        QueueVerb::Leave(member) => {
+            member.act(session, |agent, queue| Action::QueueLeave { agent, queue })
+        }
+        QueueVerb::Pause { member, reason } => member.pause(session, true, reason.as_deref()),
+        QueueVerb::Unpause(member) => member.pause(session, false, None),
+        QueueVerb::Penalty { member, penalty } => {
+            member.act(session, |agent, queue| Action::QueuePenalty {
+                agent,
+                queue: Some(queue),
+                penalty,
             })
         }
         QueueVerb::Log(args) => queue_log::run(session, args),

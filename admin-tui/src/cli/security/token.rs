@@ -41,6 +41,12 @@ pub enum TokenVerb {
         /// Lifetime in days; by default the token is valid until revoked
         #[arg(long, value_name = "N")]
         days: Option<u64>,
+        /// Enable AMI's MD5 challenge login; the secret is stored encrypted
+        #[arg(long)]
+        ami: bool,
+        /// Let a supervisor token make the phones in its scope auto-answer
+        #[arg(long)]
+        auto_answer: bool,
     },
     /// List tokens, without their secrets
     List,
@@ -89,6 +95,8 @@ pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
             queues,
             client,
             days,
+            ami,
+            auto_answer,
         } => {
             let wish = TokenRequest {
                 role,
@@ -98,6 +106,8 @@ pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
                 queues,
                 client,
                 days,
+                ami,
+                auto_answer,
             };
             let made = session.client.send(ops::token_create().json(), &wish)?;
             match session.output {

@@ -16,6 +16,7 @@ use strowger_service::reader::{Reader, Unscoped};
 
 use super::acd::board::permit_callback;
 use super::acd::callbacks::parse_callback_id;
+use super::acd::membership;
 use super::call::dial;
 use super::call::transfer::{normalise_transfer, permit_consult_action};
 use super::cluster::nodes::remove;
@@ -105,7 +106,10 @@ pub(super) async fn execute(
     reader.permit_forward(&action)?;
     let action = normalise_transfer(&reader, action).await?;
     let force = matches!(action, api::Action::NodeRemove { force: true, .. });
-    let action = wanted(action, reader.now())?;
+    let action = match membership::to_core_action(&reader, &action)? {
+        Some(action) => action,
+        None => wanted(action, reader.now())?,
+    };
     if let Action::Forget { node } = action {
         // The group is changed before the command below could refuse a revoked token.
         reader.audit().await?;
@@ -183,6 +187,7 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
             agent: AgentId::from(agent),
             reason: reason.chars().take(WORDS_MAX).collect(),
         },
+        api::Action::UserEvent { name, headers } => user_event(name, &headers)?,
         api::Action::AgentReady { agent } => Action::Ready {
             agent: AgentId::from(agent),
         },
@@ -264,6 +269,11 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
         | api::Action::Lead { .. }
         | api::Action::LeadCall { .. }
         | api::Action::FaqOpened { .. }
+        | api::Action::QueueJoin { .. }
+        | api::Action::QueueLeave { .. }
+        | api::Action::QueuePause { .. }
+        | api::Action::QueuePenalty { .. }
+        | api::Action::QueueReset { .. }
         | api::Action::CaseCall { .. } => {
             return Err(ApiError::bad_request(
                 "this command is not supported here",
@@ -383,6 +393,27 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
         | api::Action::HelpSeen { .. }
         | api::Action::Message { .. } => session::to_core_action(action)?,
     })
+}
+
+fn user_event(name: String, lines: &[String]) -> Result<Action, ApiError> {
+    // Clients would take the event for another one, or for a response.
+    const RESERVED: [&str; 4] = ["event", "response", "privilege", "userevent"];
+    let mut headers = vec![("UserEvent".to_owned(), name)];
+    for line in lines {
+        let (name, value) = line.split_once(':').unwrap_or_default();
+        if name.is_empty()
+            || !name.bytes().all(|byte| byte.is_ascii_graphic())
+            || RESERVED.contains(&name.to_ascii_lowercase().as_str())
+        {
+            let next = "use `Name: value`, with a name other than Event, Response, Privilege and UserEvent";
+            return Err(ApiError::bad_request(
+                format!("invalid header \"{line:.80}\""),
+                next,
+            ));
+        }
+        headers.push((name.to_owned(), value.trim().to_owned()));
+    }
+    Ok(Action::UserEvent(headers))
 }
 
 /// The way to take part that a command names.

@@ -1,8 +1,11 @@
-//! The secrets of user logins: TOTP keys, and the cookie of a pending single sign-on.
+//! The secrets of logins: TOTP keys, AMI secrets, and the cookie of a pending single sign-on.
 
+use md5::{Digest, Md5};
 use strowger_core::ports::{RowsRead, Table};
+use strowger_core::security::access::TokenRow;
 use strowger_core::security::user::UserRow;
 use strowger_core::state::engine::store::secret_key;
+use subtle::ConstantTimeEq;
 
 use super::{Vault, open_with, seal_with};
 
@@ -18,6 +21,28 @@ impl Vault {
     pub fn totp_key(&self, rows: &dyn RowsRead, user: &UserRow) -> Option<Vec<u8>> {
         let name = totp_name(user);
         open_with(&self.seal, &name, &rows.get(Table::Secret, &name)?)
+    }
+
+    /// True if `key` answers AMI's MD5 `challenge` for this token.
+    pub fn verify_ami_key(
+        &self,
+        rows: &dyn RowsRead,
+        token: &TokenRow,
+        challenge: &str,
+        key: &str,
+    ) -> bool {
+        let Some(secret) =
+            self.named_secret(rows, &token.spec.tenant, &token.spec.ami_secret_name())
+        else {
+            return false;
+        };
+        let mut input = format!("{challenge}{}.", token.id).into_bytes();
+        input.extend(secret);
+        let digest: [u8; 16] = Md5::digest(&input).into();
+        hex::encode(digest)
+            .as_bytes()
+            .ct_eq(key.to_ascii_lowercase().as_bytes())
+            .into()
     }
 
     /// Seals a pending single sign-on for the browser.

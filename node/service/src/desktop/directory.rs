@@ -134,7 +134,7 @@ fn ready_agents<'s>(state: &'s State, site: &'s Site) -> BTreeMap<&'s QueueName,
         .values()
         .filter(|agent| state.agent_state(agent) == AgentState::Ready);
     let mut counts = BTreeMap::new();
-    for queue in ready.flat_map(|agent| agent.queues(site.agents.get(&agent.id))) {
+    for queue in ready.flat_map(|agent| agent.staffed_queues(site.agents.get(&agent.id))) {
         *counts.entry(queue).or_default() += 1;
     }
     counts

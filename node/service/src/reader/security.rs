@@ -24,6 +24,18 @@ const OUT_OF_SCOPE: &str =
     "may manage only users within its scope, such as agents whose queues are all in it";
 
 impl Reader {
+    /// True for an administrator, or a token with the auto-answer grant.
+    pub fn may_auto_answer(&self) -> bool {
+        self.context.may_auto_answer(self)
+    }
+
+    /// Encrypts a new token's secret for AMI's MD5 login.
+    pub fn seal_ami_secret(&self, spec: &TokenSpec, secret: &str) -> Vec<u8> {
+        self.context
+            .vault
+            .seal_named(&spec.tenant, &spec.ami_secret_name(), secret.as_bytes())
+    }
+
     /// The users, each with the number of its sessions.
     pub fn users(&self) -> Vec<(UserRow, u64)> {
         let users = self.list::<UserRow>().into_iter();

@@ -320,7 +320,9 @@ impl NodeContext {
         let operation = permissions::for_command(if answers { "answer" } else { kind });
         let permits = |one: &Operation| one.permits(bearer.role, &bearer.scope);
         let name = operation.map_or(kind, |one| one.name);
-        if bearer.role != Role::Admin && !operation.is_some_and(permits) {
+        let is_granted = (answers || kind == "answer")
+            && self.may_answer_leg(&bearer, text("call"), text("leg"));
+        if bearer.role != Role::Admin && !is_granted && !operation.is_some_and(permits) {
             return Err(self.forbid(&bearer, &format!("may not use `{name}`")));
         }
         // Signing in at an extension changes nothing about it. But the answer may name the agent who works
@@ -354,6 +356,29 @@ impl NodeContext {
             (deed.what, deed.on) = (name.to_owned(), on.join(" "));
         });
         Ok(())
+    }
+
+    /// True for an administrator, or a token with the auto-answer grant.
+    pub fn may_auto_answer(&self, bearer: &Principal) -> bool {
+        bearer.role == Role::Admin
+            || matches!(bearer.author, Author::Token(id) if self.state.read().tokens.get(&id).is_some_and(|row| row.auto_answer))
+    }
+
+    /// A call in scope may ring a phone outside it, so a scoped token has to name the leg.
+    fn may_answer_leg(&self, bearer: &Principal, call: Option<&str>, leg: Option<&str>) -> bool {
+        let is_in_scope = || {
+            let state = self.state.read();
+            let (call, leg) = (state.calls.get(&call?.parse::<CallId>().ok()?)?, leg?);
+            let leg = call.legs.iter().find(|one| one.id.to_string() == leg)?;
+            let extension = state.party_at(call, leg).extension?;
+            Some(
+                bearer
+                    .scope
+                    .sees(&state, ScopedResource::Extension(extension.as_str())),
+            )
+        };
+        self.may_auto_answer(bearer)
+            && (bearer.scope.is_unrestricted() || is_in_scope() == Some(true))
     }
 
     /// True if the bearer is an agent who has signed in at this extension with a PIN.

@@ -326,6 +326,8 @@ struct Member {
     is_signed_in: bool,
     pause: Option<String>,
     loans: BTreeSet<QueueName>,
+    left: BTreeSet<QueueName>,
+    queue_pauses: BTreeMap<QueueName, String>,
 }
 
 impl Member {
@@ -343,10 +345,18 @@ impl Member {
             found.unwrap_or_default()
         };
         let (before, old_pause) = (self.queues(permanent), self.pause.clone());
+        let old_queue_pauses = self.queue_pauses.clone();
+        if matches!(event.kind.as_str(), "agent.membership" | "agent.lent") {
+            self.set_membership(text("queue").into(), text("state"), text("reason"));
+        }
         match event.kind.as_str() {
             "agent.state" => {
                 self.is_signed_in = text("state") != "signed_out";
                 self.pause = (text("state") == "paused").then(|| field(text("reason")));
+                if !self.is_signed_in {
+                    self.left.clear();
+                    self.queue_pauses.clear();
+                }
             }
             "agent.lent" => self.loans.extend([QueueName::from(text("queue"))]),
             "agent.loan_ended" => self.loans.retain(|queue| queue.as_str() != text("queue")),
@@ -357,8 +367,14 @@ impl Member {
         for queue in before.union(&after) {
             let (was, is) = (before.contains(queue), after.contains(queue));
             let (old, new) = (
-                old_pause.as_ref().filter(|_| was),
-                self.pause.as_ref().filter(|_| is),
+                old_queue_pauses
+                    .get(queue)
+                    .or(old_pause.as_ref())
+                    .filter(|_| was),
+                self.queue_pauses
+                    .get(queue)
+                    .or(self.pause.as_ref())
+                    .filter(|_| is),
             );
             if old.is_some() && old != new {
                 lines.push((queue.clone(), "NONE", "UNPAUSE|".to_owned()));
@@ -377,10 +393,20 @@ impl Member {
         lines
     }
 
+    fn set_membership(&mut self, queue: QueueName, state: &str, reason: &str) {
+        self.left.remove(&queue);
+        self.queue_pauses.remove(&queue);
+        match state {
+            "left" => self.left.extend([queue]),
+            "paused" => self.queue_pauses.extend([(queue, field(reason))]),
+            _ => {}
+        }
+    }
+
     fn queues(&self, permanent: &BTreeSet<QueueName>) -> BTreeSet<QueueName> {
         permanent
             .union(&self.loans)
-            .filter(|_| self.is_signed_in)
+            .filter(|queue| self.is_signed_in && !self.left.contains(*queue))
             .cloned()
             .collect()
     }

@@ -50,12 +50,22 @@ impl State {
             agent
                 .hot_desk
                 .take_if(|desk| station.as_ref() != Some(&*desk));
+            if agent.extension != station {
+                for member in agent.memberships.values_mut() {
+                    (member.labels.interface, member.labels.state_interface) = (None, None);
+                }
+            }
             agent.extension = station;
             agent.seated_by_other = seated_by_other;
             agent.answers_promptly = false;
             agent.inbox.mark_present();
         }
         self.claim_agent_station(key);
+        self.update_memberships(
+            key,
+            |member| !member.is_active(),
+            |member| (member.has_left, member.paused) = (false, None),
+        );
         Ok(())
     }
 
@@ -88,6 +98,7 @@ impl State {
         let was_hot_desk = agent.hot_desk.take().is_some();
         agent.extension = home.or_else(|| agent.extension.take().filter(|_| !was_hot_desk));
         agent.signed_in = false;
+        agent.memberships.clear();
         agent.manual_wrap_up = None;
         agent.paused = None;
         agent.missed = 0;
@@ -108,23 +119,9 @@ impl State {
         key: &TenantKey<AgentId>,
         reason: String,
     ) -> Result<(), Rejection> {
-        let listed = self.site(&key.0).map(|site| site.pauses.as_slice());
-        let listed = listed.unwrap_or_default();
-        // No reason given means the first one listed, as with the feature code.
-        let reason = match listed.first() {
-            Some(first) if reason.is_empty() => first.reason.clone(),
-            None if reason.is_empty() => "operator".to_owned(),
-            _ => reason,
-        };
-        let known = listed.is_empty() || listed.iter().any(|pause| pause.reason == reason);
-        let now = self.meta.now;
         self.check_signed_in(key)?;
-        if !known {
-            let words: Vec<&str> = listed.iter().map(|pause| pause.reason.as_str()).collect();
-            let words = words.join(", ");
-            let what = format!("\"{reason}\" is no reason for a pause; there are {words}");
-            return Err(Rejection::Conflict(what));
-        }
+        let reason = self.pause_code(&key.0, reason)?;
+        let now = self.meta.now;
         let agent = self.agents.get_mut(key);
         let agent = agent.ok_or_else(|| unknown_agent(key))?;
         agent.paused = Some(reason.clone());
@@ -136,6 +133,30 @@ impl State {
             self.begin_pause(key);
         }
         Ok(())
+    }
+
+    /// Validates a reason code, or supplies the default.
+    pub(crate) fn pause_code(
+        &self,
+        tenant: &TenantId,
+        reason: String,
+    ) -> Result<String, Rejection> {
+        let listed = self.site(tenant).map(|site| site.pauses.as_slice());
+        let listed = listed.unwrap_or_default();
+        // No reason given means the first one listed, as with the feature code.
+        let reason = match listed.first() {
+            Some(first) if reason.is_empty() => first.reason.clone(),
+            None if reason.is_empty() => "operator".to_owned(),
+            _ => reason,
+        };
+        let known = listed.is_empty() || listed.iter().any(|pause| pause.reason == reason);
+        if !known {
+            let words: Vec<&str> = listed.iter().map(|pause| pause.reason.as_str()).collect();
+            let words = words.join(", ");
+            let what = format!("\"{reason}\" is no reason for a pause; there are {words}");
+            return Err(Rejection::Conflict(what));
+        }
+        Ok(reason)
     }
 
     /// The reason for a pause by feature code, by its place in the site's list; a fixed word when
@@ -285,6 +306,7 @@ impl State {
     pub(crate) fn set_ready(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         self.check_signed_in(key)?;
         self.check_can_end_wrap_up(key)?;
+        self.end_not_ready(key);
         let agent = self.agents.get_mut(key);
         let agent = agent.ok_or_else(|| unknown_agent(key))?;
         if agent.inbox.away {
@@ -293,7 +315,6 @@ impl State {
                 .push(Wake::Conversation(WakeTopic::Inbox(key.1.clone())));
         }
         agent.inbox.mark_present();
-        agent.paused = None;
         agent.manual_wrap_up = None;
         agent.unreachable_until = None;
         agent.missed = 0;

@@ -78,15 +78,20 @@ impl State {
     fn place_agent(&mut self, key: &TenantKey<AgentId>) {
         let presence = self.presence_of(key);
         let working = presence.as_ref().is_some_and(|one| one.working);
+        let serves_all = presence
+            .as_ref()
+            .is_some_and(|one| one.overrides.excluded.is_empty());
         self.dispatch.update_agent(key, presence);
         self.update_agent_lanes(key);
-        if working {
+        if working && serves_all {
             return;
         }
         // Callers kept for this agent would wait in vain, so anybody suitable may serve them now.
         let meant: Vec<CallId> = self.dispatch.reserved_for(key).collect();
         for call in meant {
-            if let Some(visit) = self.queue_entry_mut(call) {
+            if working {
+                self.drop_ineligible_preference(call);
+            } else if let Some(visit) = self.queue_entry_mut(call) {
                 visit.meant_until = None;
             }
         }
@@ -154,6 +159,7 @@ impl State {
             working: at_work && state != AgentState::NoPhone,
             ready: (state == AgentState::Ready && !agent.inbox.blocks_calls())
                 .then(|| turn_factors(agent, spec.place)),
+            overrides: agent.queue_overrides(self.site(&key.0)?, spec),
         })
     }
 
@@ -268,10 +274,22 @@ impl State {
                     Strategy::RingAll if !callback => limits::RING_ALL_AGENTS,
                     _ => 1,
                 };
-                self.eligible_agents(pool, call)
+                let mut agents: Vec<AgentId> = self
+                    .eligible_agents(pool, call)
                     .take(most)
                     .cloned()
-                    .collect()
+                    .collect();
+                if agents.len() > 1 {
+                    let penalty = |agent: &AgentId| {
+                        let presence = self
+                            .dispatch
+                            .presence(&(pool.queue.0.clone(), agent.clone()));
+                        presence.map(|one| one.penalty_in(pool))
+                    };
+                    let lowest = agents.first().and_then(penalty);
+                    agents.retain(|agent| penalty(agent) == lowest);
+                }
+                agents
             }
         }
     }

@@ -48,7 +48,7 @@ impl State {
         }
     }
 
-    fn start_loan(
+    pub(crate) fn start_loan(
         &mut self,
         key: &TenantKey<AgentId>,
         queue: QueueName,
@@ -71,6 +71,13 @@ impl State {
             ("until_at", until.rfc3339().into()),
         ];
         self.event("agent.lent", id, fields);
+        if self
+            .agents
+            .get(key)
+            .is_some_and(|agent| agent.has_left(&queue))
+        {
+            self.update_membership(key, &queue, |member| member.has_left = false);
+        }
         if let Some(agent) = self.agents.get_mut(key) {
             agent.loans.insert(queue, until);
         }
@@ -78,8 +85,12 @@ impl State {
         Ok(())
     }
 
-    fn end_loan(&mut self, key: &TenantKey<AgentId>, queue: &QueueName) -> Option<()> {
+    pub(crate) fn end_loan(&mut self, key: &TenantKey<AgentId>, queue: &QueueName) -> Option<()> {
         self.agents.get_mut(key)?.loans.remove(queue)?;
+        let spec = self.site(&key.0).and_then(|site| site.agents.get(&key.1));
+        if !spec.is_some_and(|spec| spec.queues.contains(queue)) {
+            self.agents.get_mut(key)?.memberships.remove(queue);
+        }
         self.event(
             "agent.loan_ended",
             &key.1,

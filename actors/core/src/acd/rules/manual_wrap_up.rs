@@ -10,8 +10,8 @@ impl State {
     /// Requests wrap-up, which replaces Not ready.
     pub(crate) fn request_wrap_up(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         self.check_signed_in(key)?;
+        self.end_not_ready(key);
         if let Some(agent) = self.agents.get_mut(key) {
-            agent.paused = None;
             agent.manual_wrap_up = Some(ManualWrapUp::Pending);
         }
         Ok(())

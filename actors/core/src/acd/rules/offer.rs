@@ -3,7 +3,7 @@
 //! Invariants: an offer and the agent who is offered it name each other; a caller has
 //! several offers only by ring-all; the explanation is written with the offer.
 
-use crate::acd::agent::AgentActivity;
+use crate::acd::agent::{AgentActivity, AgentState};
 use crate::acd::assignment::PriorityFactors;
 use crate::acd::callback::CallbackRow;
 use crate::acd::dispatch::{AgentPool, AgentSearch};
@@ -329,11 +329,16 @@ impl State {
                 return None;
             }
             let key = (pool.queue.0.clone(), id.clone());
-            let state = self.agent_state(self.agents.get(&key)?);
+            let agent = self.agents.get(&key)?;
+            let state = if agent.has_left(&pool.queue.1) {
+                AgentState::SignedOut
+            } else if agent.queue_pause(&pool.queue.1).is_some() {
+                AgentState::Paused
+            } else {
+                self.agent_state(agent)
+            };
             match state {
-                crate::acd::agent::AgentState::Ready => {
-                    meant.then(|| (id.clone(), Exclusion::Meant))
-                }
+                AgentState::Ready => meant.then(|| (id.clone(), Exclusion::Meant)),
                 state => Some((id.clone(), Exclusion::State(state))),
             }
         });

@@ -110,9 +110,8 @@ impl State {
     ) -> impl Iterator<Item = &'s AgentId> {
         let begin = match pool.strategy {
             Strategy::Random => random_start(self.meta.index, seeker.0),
-            _ => AgentRank(0, 0),
+            _ => AgentRank(0, 0, 0),
         };
-        let from = (begin, AgentId::from(""));
         let passed_over = self.skipped_agents(seeker);
         let missed_by = move |agent: &AgentId| passed_over.iter().find(|one| one.agent == *agent);
         let is_skilled = self.skill_filter(pool, seeker);
@@ -124,10 +123,24 @@ impl State {
                 .all(|agent| !is_skilled(agent) || missed_by(agent).is_some());
         // A conversation does not depend on a registration that may just have expired.
         let is_conversation = self.conversations.contains_key(&InteractionId(seeker.0));
-        let turns = pool
-            .ready
-            .range(from.clone()..)
-            .chain(pool.ready.range(..from));
+        let bound = |rank: AgentRank| (rank, AgentId::from(""));
+        let next_penalty = move |least: u32| {
+            let mut rest = pool.ready.range(bound(AgentRank(least, 0, 0))..);
+            rest.next().map(|(rank, _)| rank.0)
+        };
+        let penalties = std::iter::successors(next_penalty(0), move |last| {
+            next_penalty(last.checked_add(1)?)
+        });
+        let turns = penalties.flat_map(move |penalty| {
+            let from = bound(begin.with_penalty(penalty));
+            let wrapped = pool
+                .ready
+                .range(bound(AgentRank(penalty, 0, 0))..from.clone());
+            pool.ready
+                .range(from..)
+                .take_while(move |(rank, _)| rank.0 == penalty)
+                .chain(wrapped)
+        });
         turns.map(|(_, agent)| agent).filter(move |agent| {
             missed_by(agent).is_none_or(|passed| again && passed.until.is_none())
                 && is_skilled(agent)

@@ -273,6 +273,7 @@ impl State {
         let fact = self.count_departure(&queue, 0, Disposition::Answered);
         let key = (queue.0, agent);
         self.count_agent(&key, fact);
+        self.count_member_call(&key, &queue.1);
         self.attach_fact(id, Some(&queue.1), None, Fact::Entered);
         self.attach_fact(id, Some(&queue.1), Some(&key.1), fact);
         self.batch.contacts.push(QueueContact {

@@ -295,6 +295,14 @@ impl State {
             Action::SignIn { agent, extension } => {
                 self.sign_in(&(tenant.clone(), agent), extension)
             }
+            Action::Membership(agent, change) => {
+                self.change_membership(&(tenant.clone(), agent), change)
+            }
+            Action::ResetQueue(queue) => self.reset_queue_counters(&(tenant.clone(), queue)),
+            Action::UserEvent(headers) => {
+                self.batch.user_events.push(headers);
+                Ok(())
+            }
             Action::SignOut { agent } => self.sign_out(&(tenant.clone(), agent)),
             Action::Pause { agent, reason } => self.pause(&(tenant.clone(), agent), reason),
             Action::Ready { agent } => self.set_ready(&(tenant.clone(), agent)),

@@ -433,6 +433,9 @@ impl State {
         if let Some(fact) = counted {
             self.count_agent(&key, fact);
         }
+        if let Some(queue) = &queue {
+            self.count_member_call(&key, queue);
+        }
         let answered = queue.map(|queue| QueueContact {
             call: id,
             queue,

@@ -398,6 +398,7 @@ impl State {
         self.batch.wakes.extend([Wake::Site(tenant), Wake::Cluster]);
         self.rebuild_dispatch();
         self.expire_loans();
+        self.prune_memberships();
         Reply::Site { version }
     }
 

@@ -179,6 +179,7 @@ impl State {
         working.then_some(PoolPresence {
             working,
             ready: is_ready.then_some(factors),
+            overrides: agent.queue_overrides(self.site(&key.0)?, spec),
         })
     }
 
@@ -190,7 +191,10 @@ impl State {
         let mut lanes = std::mem::take(&mut self.conversation_index.lanes);
         for (medium, lane) in &mut lanes {
             let presence = self.lane_presence(key, *medium);
-            if presence.is_none() {
+            if presence
+                .as_ref()
+                .is_none_or(|one| !one.overrides.excluded.is_empty())
+            {
                 self.batch
                     .conversations
                     .review

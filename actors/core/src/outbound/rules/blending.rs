@@ -36,7 +36,7 @@ impl State {
             .agents
             .get(agent)
             .into_iter()
-            .flat_map(|row| row.queues(own));
+            .flat_map(|row| row.staffed_queues(own));
         row.is_some_and(|row| row.is_blended)
             && queues.any(|queue| Some(queue) == spec.queue.as_ref())
     }

@@ -174,7 +174,7 @@ impl State {
             .agents
             .get(key)
             .into_iter()
-            .flat_map(|agent| agent.queues(spec));
+            .flat_map(|agent| agent.staffed_queues(spec));
         let waiting = queues.map(|queue| {
             let queue = (key.0.clone(), queue.clone());
             let heard = self

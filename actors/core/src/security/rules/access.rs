@@ -7,7 +7,7 @@ use crate::cluster::rules::nodes::RemovalMode;
 use crate::ids::{AgentId, TokenId};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::security::access::{ADMIN, Author, Role, TokenRow, TokenSpec};
+use crate::security::access::{ADMIN, Author, Role, TokenOptions, TokenRow, TokenSpec};
 use crate::site::Site;
 use crate::state::command::{Rejection, Reply};
 use crate::state::{Deadline, State, TenantKey};
@@ -54,7 +54,12 @@ impl State {
     }
 
     /// Makes an access token.
-    pub(crate) fn create_token(&mut self, spec: TokenSpec, lasts_ms: Option<u64>) -> Reply {
+    pub(crate) fn create_token(
+        &mut self,
+        spec: TokenSpec,
+        lasts_ms: Option<u64>,
+        options: TokenOptions,
+    ) -> Reply {
         if let Err(refusal) = self.check_token(&spec) {
             return Reply::Refused(refusal);
         }
@@ -68,6 +73,11 @@ impl State {
             ("name", Value::from(spec.name.as_str())),
             ("role", spec.role_name().into()),
         ];
+        let ami = options.ami_secret.is_some();
+        if ami {
+            let name = (spec.tenant.clone(), spec.ami_secret_name());
+            self.batch.secrets.push((name, options.ami_secret));
+        }
         self.tokens.insert(TokenRow {
             id: token,
             spec,
@@ -75,6 +85,8 @@ impl State {
             created_by: self.batch.author.clone().unwrap_or_default(),
             ends_at,
             is_session: false,
+            ami,
+            auto_answer: options.auto_answer,
         });
         self.event("token.created", token, fields);
         Reply::Token { token, ends_at }
@@ -161,6 +173,10 @@ impl State {
     }
 
     fn token_removed(&mut self, row: TokenRow, event: &str) {
+        if row.ami {
+            let name = (row.spec.tenant.clone(), row.spec.ami_secret_name());
+            self.batch.secrets.push((name, None));
+        }
         if row.is_session {
             self.event("user.logged_out", row.spec.name, []);
         } else {

@@ -390,6 +390,8 @@ impl State {
             created_by: user.name().to_owned(),
             ends_at: Some(expiry),
             is_session: true,
+            ami: false,
+            auto_answer: false,
         });
         self.audit_login(rows, user.name(), source, Some(token));
         user.last_login_at = Some(now);

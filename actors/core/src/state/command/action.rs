@@ -38,6 +38,12 @@ pub enum Action {
         /// Works here instead of at the site's extension.
         extension: Option<Extension>,
     },
+    /// Changes an agent's state in a queue.
+    Membership(AgentId, crate::acd::membership::MembershipChange),
+    /// Restarts a queue's AMI counters.
+    ResetQueue(crate::ids::QueueName),
+    /// Passes these headers to the AMI clients of all nodes. Nothing is stored.
+    UserEvent(Vec<(String, String)>),
     /// Signs an agent out; a live call goes on.
     SignOut {
         /// The agent.

@@ -87,6 +87,8 @@ pub struct Changes<'s> {
     pub extensions: Vec<&'s TenantKey<Extension>>,
     /// Its events.
     pub events: &'s [EventRow],
+    /// The headers of its AMI user events.
+    pub user_events: &'s [Vec<(String, String)>],
     /// A site was applied.
     pub has_site: bool,
     /// A token may have been revoked.
@@ -110,6 +112,7 @@ struct ChangedKeys {
     agents: Vec<TenantKey<AgentId>>,
     extensions: Vec<TenantKey<Extension>>,
     events: Vec<EventRow>,
+    user_events: Vec<Vec<(String, String)>>,
     has_site: bool,
     has_tokens: bool,
 }
@@ -123,6 +126,7 @@ impl ChangedKeys {
             agents: self.agents.iter().collect(),
             extensions: self.extensions.iter().collect(),
             events: &self.events,
+            user_events: &self.user_events,
             has_site: self.has_site,
             has_tokens: self.has_tokens,
         };
@@ -493,6 +497,7 @@ impl State {
             agents: self.agents.changed().cloned().collect(),
             extensions: extensions.cloned().collect(),
             events: self.batch.events.clone(),
+            user_events: std::mem::take(&mut self.batch.user_events),
             has_site: self.sites.changed().next().is_some(),
             has_tokens: self.tokens.changed().next().is_some()
                 || self
@@ -763,7 +768,11 @@ impl State {
             Command::RegistrarSeen(seen) => self.update_trunk_registration(seen),
             Command::Given(given) => self.given(rows, given),
             Command::CompleteRequest(done) => self.complete_keyed_request(rows, *done),
-            Command::TokenCreate { spec, lasts_ms } => self.create_token(spec, lasts_ms),
+            Command::TokenCreate {
+                spec,
+                lasts_ms,
+                options,
+            } => self.create_token(spec, lasts_ms, options),
             Command::TokenRevoke { token } => self.revoke_token(token),
             Command::AdminRenew => self.rotate_admin_token(),
             Command::UserAdd(new) => self.add_user(*new),

@@ -60,6 +60,8 @@ pub(crate) struct Batch {
     pub(crate) agent_spans: Vec<AgentSpanRow>,
     /// The final rows of ended calls, for the machine's observer.
     pub(crate) closed_calls: Vec<CallRow>,
+    /// The headers of AMI user events, for the machine's observer.
+    pub(crate) user_events: Vec<Vec<(String, String)>>,
     /// Recordings that begin, or whose calls end.
     pub(crate) recordings: Vec<RecordingRow>,
     /// Recordings that a caller has refused.

@@ -29,22 +29,24 @@ pub async fn start_loan(
             "use 1 second to 30 days",
         ));
     }
-    // Only permanent membership counts, or a borrower could renew a loan indefinitely.
-    let is_own = {
-        let site = reader.site().unwrap_or_default();
-        let spec = site.agents.get(&AgentId::from(agent.as_str()));
-        let mut queues = spec.into_iter().flat_map(|spec| &spec.queues);
-        let is_unassigned =
-            spec.is_some_and(|spec| spec.queues.is_empty()) && !reader.scope.is_client_scope();
-        is_unassigned
-            || reader.sees(ScopedResource::Agent(&agent))
-                && queues.any(|queue| reader.scope.has_queue(queue))
-    };
-    if !is_own && !reader.scope.is_unrestricted() {
+    if !may_lend(&reader, &agent) {
         return Err(reader.forbid(&format!("may not lend agent {agent}")));
     }
     set_audit_target(&format!("{agent} to {queue} for {for_s} s"));
     change(&reader, &queue, &agent, Some(for_s * 1_000)).await
+}
+
+/// Only permanent membership counts, or a borrower could renew a loan indefinitely.
+pub(super) fn may_lend(reader: &Reader, agent: &str) -> bool {
+    let site = reader.site().unwrap_or_default();
+    let spec = site.agents.get(&AgentId::from(agent));
+    let mut queues = spec.into_iter().flat_map(|spec| &spec.queues);
+    let is_unassigned =
+        spec.is_some_and(|spec| spec.queues.is_empty()) && !reader.scope.is_client_scope();
+    reader.scope.is_unrestricted()
+        || is_unassigned
+        || reader.sees(ScopedResource::Agent(agent))
+            && queues.any(|queue| reader.scope.has_queue(queue))
 }
 
 pub async fn end_loan(

@@ -4,6 +4,7 @@ pub mod agents;
 pub mod board;
 pub mod callbacks;
 pub mod loans;
+pub mod membership;
 pub mod outages;
 pub mod planning;
 pub mod queues;

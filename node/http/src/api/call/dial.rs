@@ -5,7 +5,6 @@ use strowger_api::{CommandOutcome, NewCall};
 use strowger_core::call::{Caller, Cause};
 use strowger_core::ids::{Extension, TenantId};
 use strowger_core::pbx::dial_plan::{Destination, route};
-use strowger_core::security::access::Role;
 use strowger_core::site::Site;
 use strowger_core::state::command::{Command, Dial, Reply};
 use strowger_dialplan::directory::called_e164;
@@ -17,12 +16,12 @@ use strowger_service::reader::Reader;
 use crate::api::pbx::forwarding;
 use crate::limits;
 
-/// True for somebody who may open the microphone of a phone: the agent who sits there, or an
-/// administrator.
+/// True for somebody who may open the microphone of a phone: the agent who sits there, an
+/// administrator, or a token with the grant.
 fn may_open(reader: &Reader, extension: &str) -> bool {
     let agent = reader.own_agent().filter(|row| row.signed_in);
     let station = agent.and_then(|row| row.extension);
-    reader.role == Role::Admin || station.is_some_and(|station| station.as_str() == extension)
+    reader.may_auto_answer() || station.is_some_and(|station| station.as_str() == extension)
 }
 
 /// Rings a phone at which the exchange plays or speaks something, and answers with the call.
@@ -61,7 +60,7 @@ pub async fn dial(
             "token {} may not auto-answer another user's phone",
             reader.name
         );
-        let next = "omit auto_answer, or use the agent's token";
+        let next = "omit auto_answer, or use a token created with --auto-answer";
         return Err(ApiError::new(code::FORBIDDEN, what, next));
     }
     if to.len() > limits::USER_BYTES_MAX {

@@ -8,7 +8,7 @@ use axum::extract::Path;
 use strowger_api as api;
 use strowger_core::ids::{AgentId, ClientName, Extension, QueueName, TenantId};
 use strowger_core::limits::{DAY_MS, TOKEN_MS_MAX};
-use strowger_core::security::access::{Author, Role, TokenRow, TokenSpec};
+use strowger_core::security::access::{Author, Role, TokenOptions, TokenRow, TokenSpec};
 use strowger_core::state::command::{Command, Reply};
 use strowger_core::time::TimeMs;
 use strowger_platform::bootstrap;
@@ -34,6 +34,7 @@ pub async fn create(
     }
     let secret = idempotency::pinned("secret", generate_token_secret());
     let tenant = reader.tenant();
+    let (ami, auto_answer) = (wish.ami, wish.auto_answer);
     let spec = token_spec(wish, tenant, &secret, "see `strowger token add --help`")?;
     reader.authorise_new(&spec)?;
     if (spec.is_client_admin || spec.is_client_agent()) && !reader.has_level(2) {
@@ -44,7 +45,33 @@ pub async fn create(
             "finish upgrading all nodes",
         ));
     }
-    let command = Command::TokenCreate { spec, lasts_ms };
+    if auto_answer && reader.role != Role::Admin {
+        return Err(reader.forbid("may not grant auto-answer"));
+    }
+    if auto_answer && !matches!(spec.role, Role::Admin | Role::Supervisor) {
+        let what = format!(
+            "the role {} cannot have the auto-answer grant",
+            spec.role_name()
+        );
+        return Err(ApiError::bad_request(what, "use the role supervisor"));
+    }
+    if (ami || auto_answer) && !reader.has_level(3) {
+        let what = "AMI tokens and the auto-answer grant need feature level 3";
+        return Err(ApiError::new(
+            code::REFUSED,
+            what,
+            "finish upgrading all nodes",
+        ));
+    }
+    let options = TokenOptions {
+        ami_secret: ami.then(|| reader.seal_ami_secret(&spec, &secret)),
+        auto_answer,
+    };
+    let command = Command::TokenCreate {
+        spec,
+        lasts_ms,
+        options,
+    };
     match reader.commit(&command).await? {
         Reply::Token { token, ends_at } => {
             reader
@@ -132,6 +159,8 @@ fn shown(row: &TokenRow) -> api::Token {
         client: spec.client.as_ref().map(ToString::to_string),
         created_at: row.created_at.rfc3339(),
         created_by: row.created_by.clone(),
+        ami: row.ami,
+        auto_answer: row.auto_answer,
         expires_at: row.ends_at.map(TimeMs::rfc3339),
     }
 }

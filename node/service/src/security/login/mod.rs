@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use smart_default::SmartDefault;
 use strowger_api as api;
-use strowger_core::security::access::Author;
+use strowger_core::security::access::{Author, TokenRow};
 use strowger_core::security::user::{Credential, UserChange, UserRow};
 use strowger_core::state::command::{Command, Reply};
 use strowger_platform::fault::{OperatorError, code};
@@ -28,6 +28,8 @@ use crate::{NodeContext, limits};
 
 /// Concurrent password hashes. Each takes 19 MiB and a core, which calls need too.
 const HASHES_MAX: usize = 2;
+/// Tokens that one MD5 login tries besides the named one. Each costs a read and a decryption.
+const AMI_CANDIDATES_MAX: usize = 32;
 /// The longest wait for a turn; then the response is 503.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -71,6 +73,37 @@ pub fn with_token(
         tracing::warn!(code = code::UNAUTHORIZED, %source, "CTI login failed");
         super::principal::unauthorized("invalid, expired or revoked token")
     })
+}
+
+/// Verifies the response to AMI's MD5 challenge. A user name that identifies no AMI token is tried against the newest ones.
+pub fn with_ami_key(
+    context: &NodeContext,
+    user: &str,
+    (challenge, key): (&str, &str),
+    source: IpAddr,
+) -> Result<Principal, ApiError> {
+    let attempt = Attempt::new(&format!("{source} {user}"), 0, source);
+    let throttle = &context.logins.throttle;
+    throttle.lock().check(attempt, Instant::now())?;
+    let candidates: Vec<TokenRow> = {
+        let state = context.state.read();
+        let tokens = || state.tokens.values().filter(|row| row.ami);
+        let named = tokens().find(|row| row.spec.name == user || row.id.to_string() == user);
+        named
+            .into_iter()
+            .chain(tokens().rev().take(AMI_CANDIDATES_MAX))
+            .cloned()
+            .collect()
+    };
+    let rows = context.cluster.rows();
+    let token = candidates
+        .iter()
+        .find(|row| context.vault.verify_ami_key(&*rows, row, challenge, key));
+    token.and_then(|row| context.principal_for(Author::Token(row.id))).ok_or_else(|| {
+throttle.lock().count_failure(attempt, Instant::now());
+tracing::warn!(code = code::UNAUTHORIZED, %source, "AMI MD5 login failed; it needs a valid token created with --ami");
+super::principal::unauthorized("invalid, expired or revoked token")
+})
 }
 
 /// Confirms the password of the logged-in user before a change of credentials.

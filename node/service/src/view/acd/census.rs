@@ -40,7 +40,7 @@ impl Census {
         let mut members: HashMap<&QueueName, (TenantQueue, Vec<usize>)> = HashMap::new();
         for (index, (agent, spec)) in agents_with_specs(state).enumerate() {
             let shown = committed_state(state, agent);
-            for queue in agent.queues(spec) {
+            for queue in agent.staffed_queues(spec) {
                 let entry = members
                     .entry(queue)
                     .or_insert_with(|| ((agent.tenant.clone(), queue.clone()), Vec::new()));

@@ -127,7 +127,7 @@ fn serves_chat(state: &State, row: &AgentRow) -> bool {
         .iter()
         .filter(|(id, _)| id.medium() == Medium::Chat);
     spec.is_some_and(|spec| spec.capacity_for(Medium::Chat) > 0)
-        && chats.any(|(_, chat)| row.queues(spec).any(|queue| *queue == chat.queue))
+        && chats.any(|(_, chat)| row.staffed_queues(spec).any(|queue| *queue == chat.queue))
 }
 
 /// An agent.
@@ -166,6 +166,19 @@ pub fn agent(state: &State, row: &AgentRow) -> api::Agent {
         chats: row.inbox.load(Medium::Chat) as u64,
         inbox_connected: serves_chat(state, row).then(|| state.has_inbox_for(row, Medium::Chat)),
         queues: row.queues(spec).map(ToString::to_string).collect(),
+        memberships: row
+            .memberships
+            .iter()
+            .filter(|(_, member)| !member.is_active() || member.penalty > 0)
+            .map(|(queue, member)| {
+                let shown = api::QueueMembership {
+                    joined: !member.has_left,
+                    paused: member.paused.clone(),
+                    penalty: member.penalty,
+                };
+                (queue.to_string(), shown)
+            })
+            .collect(),
         loans: row
             .loans
             .iter()
@@ -196,6 +209,7 @@ pub fn queues(state: &State, now: TimeMs) -> Vec<api::Queue> {
             let serving = || {
                 state.agents.values().filter(|agent| {
                     agent.tenant == *tenant
+                        && !agent.has_left(name)
                         && row.site.agents.get(&agent.id).is_some_and(|a| {
                             a.queues.contains(name) || agent.loans.contains_key(name)
                         })

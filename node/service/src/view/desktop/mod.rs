@@ -281,7 +281,7 @@ fn pending(agent: &AgentRow) -> Option<String> {
 
 fn queues(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> Vec<api::DeskQueue> {
     let spec = site.agents.get(&agent.id);
-    let own = agent.queues(spec);
+    let own = agent.joined_queues(spec);
     let queue = |name: &QueueName| {
         let key = (agent.tenant.clone(), name.clone());
         let entered = |call: &CallRow| call.visit.as_ref().map(|visit| visit.entered_at);

@@ -368,7 +368,7 @@ fn queues(state: &State, now: TimeMs, called: &AgentLabels<'_>, found: &mut Vec<
         let Some(spec) = spec.filter(|_| agent.signed_in) else {
             continue;
         };
-        for queue in agent.queues(Some(spec)) {
+        for queue in agent.staffed_queues(Some(spec)) {
             if let Some(staff) = waiting.get_mut(&(&agent.tenant, queue)) {
                 match agent.shown {
                     AgentState::Ready => staff.ready += 1,

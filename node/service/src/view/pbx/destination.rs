@@ -68,7 +68,7 @@ fn waits(state: &State, site: &Site, queue: &QueueName, has_music: bool) -> Stri
     }
     let serves = |agent: &&AgentRow| {
         let spec = site.agents.get(&agent.id);
-        agent.tenant == site.tenant && agent.queues(spec).any(|own| own == queue)
+        agent.tenant == site.tenant && agent.joined_queues(spec).any(|own| own == queue)
     };
     let mut agents = state.agents.values().filter(serves);
     let nobody = if state.staffed_agents(&key).unwrap_or(0) > 0 {

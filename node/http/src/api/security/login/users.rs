@@ -221,7 +221,7 @@ fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<New
         extension: request.extension,
         queues: request.queues,
         client: request.client,
-        days: None,
+        ..api::TokenRequest::default()
     };
     let access = tokens::token_spec(access, tenant, secret, "see docs/operators/users.md")?;
     Ok(NewUser {

@@ -1,0 +1,121 @@
+//! The commands for per-queue login, pause, penalty and counter reset.
+
+use strowger_api as api;
+use strowger_core::acd::membership::{MemberLabels, MembershipChange, QueueLogin};
+use strowger_core::ids::QueueName;
+use strowger_core::state::command::Action;
+use strowger_service::commit::WORDS_MAX;
+use strowger_service::error::ApiError;
+use strowger_service::reader::Reader;
+use strowger_service::security::principal::set_audit_target;
+
+use super::loans::may_lend;
+
+/// Authorises and translates such a command; `None` for any other.
+pub(crate) fn to_core_action(
+    reader: &Reader,
+    action: &api::Action,
+) -> Result<Option<Action>, ApiError> {
+    let (agent, change) = match action {
+        api::Action::QueueJoin {
+            agent,
+            queue,
+            penalty,
+            paused,
+            reason,
+            interface,
+            state_interface,
+            member_name,
+        } => {
+            let is_agent = reader.agent().is_some();
+            if is_agent && *penalty > 0 {
+                return Err(reader.forbid("may not set a penalty"));
+            }
+            let login = QueueLogin {
+                paused: paused.then_some(bounded(reason.as_deref())?.unwrap_or_default()),
+                penalty: *penalty,
+                labels: MemberLabels {
+                    interface: bounded(interface.as_deref())?,
+                    state_interface: bounded(state_interface.as_deref())?,
+                    name: bounded(member_name.as_deref())?,
+                },
+                may_lend: !is_agent && may_lend(reader, agent),
+            };
+            (
+                agent,
+                MembershipChange::Join(permit_queue(reader, agent, queue)?, Box::new(login)),
+            )
+        }
+        api::Action::QueueLeave { agent, queue } => (
+            agent,
+            MembershipChange::Leave(permit_queue(reader, agent, queue)?),
+        ),
+        api::Action::QueuePause {
+            agent,
+            queue,
+            paused,
+            reason,
+        } => {
+            let queue = queue
+                .as_deref()
+                .map(|queue| permit_queue(reader, agent, queue))
+                .transpose()?;
+            let reason = bounded(reason.as_deref())?.unwrap_or_default();
+            match *paused {
+                true => (agent, MembershipChange::Pause(queue, reason)),
+                false => (agent, MembershipChange::Unpause(queue)),
+            }
+        }
+        api::Action::QueuePenalty {
+            agent,
+            queue,
+            penalty,
+        } => (
+            agent,
+            penalty_change(reader, agent, queue.as_deref(), *penalty)?,
+        ),
+        api::Action::QueueReset { queue } => {
+            return Ok(Some(Action::ResetQueue(permit_queue(reader, "", queue)?)));
+        }
+        _ => return Ok(None),
+    };
+    Ok(Some(Action::Membership(agent.as_str().into(), change)))
+}
+
+fn penalty_change(
+    reader: &Reader,
+    agent: &str,
+    queue: Option<&str>,
+    penalty: u32,
+) -> Result<MembershipChange, ApiError> {
+    if queue.is_none()
+        && let Some(row) = reader.agent_row(agent)
+    {
+        let site = reader.site()?;
+        let mut joined = row.joined_queues(site.agents.get(&row.id));
+        if joined.any(|queue| !reader.scope.has_queue(queue)) {
+            return Err(reader.forbid("may set a penalty only in its own queues"));
+        }
+    }
+    let queue = queue
+        .map(|queue| permit_queue(reader, agent, queue))
+        .transpose()?;
+    Ok(MembershipChange::Penalty(queue, penalty))
+}
+
+fn permit_queue(reader: &Reader, agent: &str, name: &str) -> Result<QueueName, ApiError> {
+    let (queue, site) = (QueueName::from(name), reader.site()?);
+    if !reader.works_for(&site, &queue) {
+        return Err(reader.forbid(&format!("has no access to {name:.80}")));
+    }
+    set_audit_target(format!("{agent} {name}").trim_start());
+    Ok(queue)
+}
+
+fn bounded(text: Option<&str>) -> Result<Option<String>, ApiError> {
+    if text.is_some_and(|text| text.chars().count() > WORDS_MAX) {
+        let what = format!("a reason, interface or member name exceeds {WORDS_MAX} characters");
+        return Err(ApiError::bad_request(what, "shorten it"));
+    }
+    Ok(text.map(str::to_owned))
+}
