@@ -235,6 +235,7 @@ impl Inner {
         for leg in &mut call.legs {
             if let Some(old) = before.leg(leg.id).or_else(|| consult?.leg(leg.id)) {
                 leg.started_at = old.started_at;
+                leg.assigned_id.clone_from(&old.assigned_id);
                 leg.extension.clone_from(&old.extension);
                 leg.trunk.clone_from(&old.trunk);
             }

@@ -14,6 +14,8 @@ use strowger_platform::masking::{HIDDEN, Mask};
 use strowger_service::security::access_scope::{ANONYMOUS, AccessScope};
 use strowger_service::view::acd::agent_name;
 
+use crate::ami::CHANNEL_ID;
+
 /// The updates since the last batch. It is empty if only tokens changed.
 #[derive(Default)]
 pub struct Batch {
@@ -79,6 +81,8 @@ pub struct Call {
 pub struct Leg {
     /// Its id.
     pub id: LegId,
+    /// The id that an AMI client chose for the first leg of its call.
+    pub assigned_id: Option<String>,
     /// The party's number.
     pub number: String,
     /// The party's name, or empty.
@@ -275,8 +279,16 @@ impl Leg {
             Some(agent) => agent_name(site, agent),
             None => site.extensions.get(party.extension.as_ref()?)?.name.clone(),
         });
+        // A callback inherits the call data, but not the id.
+        let assigned_id = call.data.variables.get(CHANNEL_ID).filter(|_| {
+            let own = call.legs.iter().filter(|other| other.epochs == 0);
+            leg.target.is_some()
+                && call.callback.is_none()
+                && own.map(|other| other.id).min() == Some(leg.id)
+        });
         Self {
             id: leg.id,
+            assigned_id: assigned_id.cloned(),
             number: party.number,
             name: configured.unwrap_or(party.display),
             extension: party.extension,

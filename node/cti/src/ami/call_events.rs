@@ -1,16 +1,21 @@
 //! Derives channel, dial, bridge, transfer and queue events from a call's state before and after a log entry, in
 //! Asterisk's order. It keeps no state of its own.
 
+mod dial;
+
 use std::collections::BTreeMap;
+use std::fmt::Display;
 
 use strowger_core::call::{Cause, Disposition, QueueEntry};
 use strowger_core::ids::LegId;
 use strowger_core::pbx::transfer::{Transfer, TransferProgress};
 use strowger_core::time::TimeMs;
 
+use self::dial::{begin_dial, dial_application, new_account_code};
+use super::cause::{UNDEFINED, cause_text, hangup_cause};
 use super::channel::{
-    Channel, ChannelState, INTERNAL, RECORDING, bridge_id, bridged, channels, find, live_channels,
-    main_channel, variables,
+    ACCOUNT_CODE, Channel, ChannelState, INTERNAL, RECORDING, bridge_id, bridged, channels, find,
+    live_channels, main_channel, variables,
 };
 use super::events::Events;
 use super::filter::Class;
@@ -51,9 +56,11 @@ pub(super) fn translate(update: &Update, events: &mut Events) {
     let transitions: Vec<Transition<'_>> = transitions.collect();
     // A channel leaves one bridge before it enters another.
     for transition in &transitions {
+        transition.hangup_requests(events);
         let is_transfer = transition.transfer(events).is_some();
         transition.agent_complete(is_transfer, events);
         transition.leave_bridge(events);
+        transition.dial_times(events);
     }
     for transition in &transitions {
         transition.proceed(events);
@@ -77,14 +84,17 @@ impl<'u> Transition<'u> {
                 && main_channel(self.after).is_none_or(|main| main.leg.id != channel.leg.id)
         };
         for channel in new.iter().filter(|channel| !is_dialled(channel)) {
+            events.begin_call(self.after.id);
             new_channel(*channel, events);
         }
         self.variables(events);
-        for channel in self.continuing().filter(|channel| !channel.is_ringing()) {
-            if self.previous(channel).is_some_and(Channel::is_ringing) {
-                self.end_dial(channel, events);
-            }
-        }
+        let ended: Vec<Channel<'u>> = self
+            .continuing()
+            .filter(|channel| {
+                !channel.is_ringing() && self.previous(*channel).is_some_and(Channel::is_ringing)
+            })
+            .collect();
+        self.end_dials(&ended, events);
         self.leave_queue(events);
         for channel in live_channels(self.after)
             .filter(|channel| !channel.leg.is_outgoing && channel.state == ChannelState::Up)
@@ -97,6 +107,7 @@ impl<'u> Transition<'u> {
             }
         }
         self.join_queue(events);
+        dial_application(&new, events);
         for channel in new
             .iter()
             .copied()
@@ -107,9 +118,10 @@ impl<'u> Transition<'u> {
             }
             begin_dial(channel, events);
             if !channel.is_ringing() {
-                self.end_dial(channel, events);
+                self.end_dials(&[channel], events);
             }
         }
+        self.identities(events);
         self.agent_connect(events);
         self.enter_bridge(events);
         self.holds(events);
@@ -118,32 +130,31 @@ impl<'u> Transition<'u> {
             .chain(new)
             .filter(|channel| !self.is_live.contains_key(&channel.leg.id))
         {
-            let cause = channel
-                .cleared_with()
-                .or(channel.leg.ended)
-                .unwrap_or(Cause::NORMAL)
-                .q850;
-            events
-                .add(Class::Call, "Hangup")
-                .channel("", channel)
-                .put("Cause", cause)
-                .put("Cause-txt", cause_text(cause));
+            hang_up(channel, events);
+        }
+    }
+
+    fn hangup_requests(&self, events: &mut Events) {
+        for channel in self.continuing().filter(|channel| channel.has_hung_up()) {
+            let cause = hangup_cause(channel);
+            let mut event = events.add(Class::Call, "HangupRequest");
+            event.channel("", channel);
+            if cause.q850 != UNDEFINED {
+                event.put("Cause", cause.q850).tech_cause(cause);
+            }
         }
     }
 
     fn holds(&self, events: &mut Events) {
         for channel in live_channels(self.after) {
-            if channel.is_holding() != self.previous(channel).is_some_and(Channel::is_holding) {
+            let was_holding = self.previous(channel).is_some_and(Channel::is_holding);
+            if channel.is_holding() && !was_holding {
                 events
-                    .add(
-                        Class::Call,
-                        if channel.is_holding() {
-                            "Hold"
-                        } else {
-                            "Unhold"
-                        },
-                    )
-                    .channel("", channel);
+                    .add(Class::Call, "Hold")
+                    .channel("", channel)
+                    .put("MusicClass", "default");
+            } else if was_holding && !channel.is_holding() {
+                events.add(Class::Call, "Unhold").channel("", channel);
             }
         }
     }
@@ -198,31 +209,7 @@ impl<'u> Transition<'u> {
             if name == RECORDING && !value.is_empty() {
                 application(channel, "MixMonitor", value, events);
             }
-            events
-                .add(Class::Dialplan, "VarSet")
-                .channel("", channel)
-                .put("Variable", name)
-                .put("Value", value);
-        }
-    }
-
-    fn end_dial(&self, channel: Channel<'u>, events: &mut Events) {
-        let status = dial_status(channel);
-        if status == "ANSWER" {
-            events.add(Class::Call, "Newstate").channel("", channel);
-        }
-        let caller = self.previous(channel).map_or(channel.dialled_by(), |old| {
-            old.dialled_by().map(|caller| self.current(caller))
-        });
-        events
-            .add(Class::Call, "DialEnd")
-            .channel("", caller)
-            .channel("Dest", channel)
-            .put("DialStatus", status);
-        if !matches!(status, "ANSWER" | "CANCEL")
-            && let Some(mut event) = agent_event("AgentRingNoAnswer", channel, events)
-        {
-            event.put("RingTime", self.at.since(channel.leg.started_at));
+            set_variable(channel, name, value, events);
         }
     }
 
@@ -241,6 +228,14 @@ impl<'u> Transition<'u> {
             false => (before.position, before.queue_length.saturating_sub(1)),
         };
         if matches!(after.row.ending, Some((Disposition::Abandoned, _))) {
+            set_variable(
+                caller,
+                "DIALEDTIME",
+                self.at.since(caller.leg.started_at) / 1_000,
+                events,
+            );
+            set_variable(caller, "ANSWEREDTIME", 0, events);
+            set_variable(caller, "ABANDONED", "TRUE", events);
             events
                 .add(Class::Agent, "QueueCallerAbandon")
                 .channel("", caller)
@@ -397,9 +392,12 @@ fn new_channel(channel: Channel<'_>, events: &mut Events) {
             exten: "s",
             ..channel.with_state(ChannelState::Down)
         },
-        false => channel.with_state(ChannelState::Ring),
+        false => channel.with_state(ChannelState::Ring).unconnected(),
     };
     events.add(Class::Call, "Newchannel").channel("", fresh);
+    if channel.call.variables.contains_key(ACCOUNT_CODE) {
+        new_account_code(fresh, "", events);
+    }
 }
 
 fn application(channel: Channel<'_>, name: &str, argument: &str, events: &mut Events) {
@@ -411,22 +409,31 @@ fn application(channel: Channel<'_>, name: &str, argument: &str, events: &mut Ev
         .put("AppData", argument);
 }
 
-fn begin_dial(channel: Channel<'_>, events: &mut Events) {
-    let (caller, fresh) = (channel.dialled_by(), channel.with_state(ChannelState::Down));
-    // Queue() dials a member's interface.
-    let technology = agent_event("AgentCalled", fresh, events).map_or("", |_| "PJSIP/");
+fn set_variable(channel: Channel<'_>, name: &str, value: impl Display, events: &mut Events) {
     events
-        .add(Class::Call, "DialBegin")
-        .channel("", caller)
-        .channel("Dest", fresh)
-        .put(
-            "DialString",
-            format!("{technology}{}", channel.dial_string()),
-        );
-    // A 180 is not replicated, so a channel counts as ringing from its INVITE on.
+        .add(Class::Dialplan, "VarSet")
+        .channel("", channel)
+        .put("Variable", name)
+        .put("Value", value);
+}
+
+fn hang_up(channel: Channel<'_>, events: &mut Events) {
+    let cause = hangup_cause(channel);
+    events.end_setup(channel.call.id);
+    // Asterisk sends this when a channel's dialplan ends.
+    if channel.state != ChannelState::Ringing && channel.dialled_by().is_none() {
+        events
+            .add(Class::Call, "SoftHangupRequest")
+            .channel("", channel)
+            .put("Cause", Cause::NORMAL.q850)
+            .tech_cause(cause);
+    }
     events
-        .add(Class::Call, "Newstate")
-        .channel("", channel.with_state(ChannelState::Ringing));
+        .add(Class::Call, "Hangup")
+        .channel("", channel)
+        .put("Cause", cause.q850)
+        .put("Cause-txt", cause_text(cause.q850))
+        .tech_cause(cause);
 }
 
 /// Begins an event if the channel is that of a queue's agent.
@@ -502,30 +509,5 @@ pub(super) fn dial_status(channel: Channel<'_>) -> &'static str {
         (None, None | Some(200..=399 | 487)) => "CANCEL",
         (None, Some(500..=599)) => "CONGESTION",
         (None, Some(_)) => "CHANUNAVAIL",
-    }
-}
-
-/// The name of a Q.850 cause.
-fn cause_text(cause: u16) -> &'static str {
-    match cause {
-        1 => "Unallocated (unassigned) number",
-        3 => "No route to destination",
-        16 => "Normal Clearing",
-        17 => "User busy",
-        18 => "No user responding",
-        19 => "User alerting, no answer",
-        20 => "Subscriber absent",
-        21 => "Call Rejected",
-        22 => "Number changed",
-        26 => "Answered elsewhere",
-        28 => "Invalid number format",
-        29 => "Facility rejected",
-        31 => "Normal, unspecified",
-        34 => "Circuit/channel congestion",
-        38 => "Network out of order",
-        41 => "Temporary failure",
-        102 => "Recovery on timer expiry",
-        127 => "Interworking, unspecified",
-        _ => "Unknown",
     }
 }

@@ -14,10 +14,9 @@ const EXTERNAL: &str = "from-trunk";
 
 /// The variable that holds the id of the recording.
 pub(super) const RECORDING: &str = "MIXMONITOR_FILENAME";
-/// The call data that holds an Originate's `Account`, `ChannelId` and `OtherChannelId`.
+/// The call data that holds an Originate's `Account` and `ChannelId`.
 pub(super) const ACCOUNT_CODE: &str = "CDR(accountcode)";
 pub(crate) const CHANNEL_ID: &str = "CHANNEL(uniqueid)";
-pub(crate) const OTHER_CHANNEL_ID: &str = "CHANNEL(otheruniqueid)";
 
 /// Asterisk's default. Here a language belongs to a queue or IVR, not to a channel.
 pub(super) const LANGUAGE: &str = "en";
@@ -39,6 +38,8 @@ pub(super) struct Channel<'c> {
     pub(super) exten: &'c str,
     /// Replaces the endpoint's context.
     pub(super) dial_context: Option<&'static str>,
+    /// False hides the connected line, for an event that precedes the dial.
+    pub(super) is_connected: bool,
 }
 
 /// All channels of a call, including ended ones.
@@ -49,10 +50,16 @@ pub(super) fn channels(call: &Call) -> impl Iterator<Item = Channel<'_>> {
         .transfers
         .last()
         .is_some_and(|last| last.talk.is_some() || call.row.is_transferring());
-    let exten = if is_transferred {
-        call.transferred_to.as_str()
-    } else {
-        call.dialled.as_str()
+    let redirected = call.row.redirected_to.as_deref().filter(|_| {
+        call.row
+            .transfers
+            .last()
+            .is_none_or(|last| last.at < call.row.returned_at)
+    });
+    let exten = match redirected {
+        Some(target) => target,
+        None if is_transferred => call.transferred_to.as_str(),
+        None => call.dialled.as_str(),
     };
     call.legs.iter().zip(rows).map(move |(leg, row)| {
         let state = match leg.is_outgoing {
@@ -68,6 +75,7 @@ pub(super) fn channels(call: &Call) -> impl Iterator<Item = Channel<'_>> {
             state,
             exten,
             dial_context: None,
+            is_connected: true,
         }
     })
 }
@@ -90,6 +98,9 @@ fn root(call: &Call) -> Option<Channel<'_>> {
             .filter(|channel| channel.row.epochs == 0)
             .min_by_key(|channel| channel.leg.id),
         1 => originating().next(),
+        _ if call.row.customer_first.is_some() => {
+            originating().max_by_key(|channel| channel.leg.id)
+        }
         _ => originating().find(|channel| channel.row.role == LegRole::Caller),
     }
 }
@@ -104,6 +115,8 @@ pub(super) fn main_channel(call: &Call) -> Option<Channel<'_>> {
 /// Call data and the recording.
 pub(super) fn variables(call: &Call) -> Variables {
     let mut variables = call.variables.clone();
+    variables.remove(ACCOUNT_CODE);
+    variables.remove(CHANNEL_ID);
     variables.extend(
         call.row
             .recording
@@ -155,6 +168,13 @@ impl<'c> Channel<'c> {
         Self { state, ..self }
     }
 
+    pub(super) fn unconnected(self) -> Self {
+        Self {
+            is_connected: false,
+            ..self
+        }
+    }
+
     pub(super) fn endpoint(self) -> &'c str {
         match (&self.leg.extension, &self.leg.trunk, &self.leg.agent) {
             (Some(extension), ..) => extension.as_str(),
@@ -169,12 +189,16 @@ impl<'c> Channel<'c> {
     }
 
     pub(super) fn unique_id(self) -> String {
-        unique_id(self.leg.started_at, self.leg.id)
+        self.leg
+            .assigned_id
+            .clone()
+            .unwrap_or_else(|| unique_id(self.leg.started_at, self.leg.id))
     }
 
     pub(super) fn linked_id(self) -> String {
-        root(self.call)
-            .filter(|_| !self.is_originating())
+        channels(self.call)
+            .find(|first| first.leg.assigned_id.is_some() && first.row.epochs == 0)
+            .or_else(|| root(self.call).filter(|_| !self.is_originating()))
             .unwrap_or(self)
             .unique_id()
     }
@@ -192,9 +216,12 @@ impl<'c> Channel<'c> {
         self.leg.extension.is_some() || self.leg.agent.is_some()
     }
 
-    /// True for a phone that click-to-dial rings first.
+    /// True for a party that click-to-dial rings first.
     pub(super) fn is_originating(self) -> bool {
         let call = &self.call.row;
+        if call.customer_first.is_some() {
+            return call.is_customer_leg(self.row);
+        }
         let is_own = self.leg.extension.is_some() && self.leg.extension == call.from.extension;
         let is_first = self.row.role == LegRole::Caller || self.row.started_at == call.started_at;
         self.leg.is_outgoing
@@ -212,6 +239,11 @@ impl<'c> Channel<'c> {
             DesiredLegState::End(cause) => Some(cause),
             DesiredLegState::Alert | DesiredLegState::Answer => None,
         }
+    }
+
+    /// True if its party ended or refused it.
+    pub(super) fn has_hung_up(self) -> bool {
+        !self.row.is_live() && self.cleared_with().is_none()
     }
 
     pub(super) fn is_ringing(self) -> bool {
@@ -246,20 +278,32 @@ impl<'c> Channel<'c> {
         if !is_first {
             return self.dialled_by().or_else(|| channels(self.call).next());
         }
-        let answered = channels(self.call)
-            .skip(1)
-            .filter(|other| other.leg.is_answered && !other.row.late);
-        let bridged = bridged(self.call)
-            .into_iter()
-            .find(|other| other.leg.id != self.leg.id);
-        bridged.or_else(|| answered.last())
+        let is_other = |other: &Self| other.leg.id != self.leg.id;
+        if let Some(other) = bridged(self.call).into_iter().find(is_other) {
+            return Some(other);
+        }
+        let others = || {
+            channels(self.call)
+                .skip(1)
+                .filter(|other| other.leg.is_answered || !other.is_originating())
+        };
+        let mut ringing = others().filter(|other| other.is_ringing());
+        match ringing.next() {
+            // Of several parties that ring, none is the connected line yet.
+            Some(first) => ringing
+                .all(|other| other.leg.number == first.leg.number)
+                .then_some(first),
+            None => others().max_by_key(|other| other.leg.is_answered && !other.row.late),
+        }
     }
 
     /// The number and name of the peer.
     pub(super) fn connected_line(self) -> (&'c str, &'c str) {
-        self.peer().map_or(("", ""), |peer| {
-            (peer.leg.number.as_str(), peer.leg.name.as_str())
-        })
+        self.peer()
+            .filter(|_| self.is_connected)
+            .map_or(("", ""), |peer| {
+                (peer.leg.number.as_str(), peer.leg.name.as_str())
+            })
     }
 
     pub(super) fn account_code(self) -> &'c str {

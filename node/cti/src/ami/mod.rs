@@ -3,6 +3,7 @@
 
 mod call_actions;
 mod call_events;
+mod cause;
 mod channel;
 mod delivery;
 mod dialplan;
@@ -22,6 +23,7 @@ use bytes::BytesMut;
 use strowger_platform::fault::code;
 use tokio::time::{Instant, sleep_until};
 
+pub(crate) use self::channel::CHANNEL_ID;
 use self::delivery::Delivery;
 pub(crate) use self::delivery::Rendered;
 use self::events::Events;

@@ -1,0 +1,116 @@
+//! Hangup causes as Asterisk reports them. The CDR has those of RFC 3398, which differ for some SIP statuses.
+
+use strowger_core::call::{Cause, Disposition};
+
+use super::channel::{Channel, ChannelState, channels};
+use super::message::Message;
+
+/// Asterisk sets no cause on a caller who leaves a queue before an agent answers.
+pub(super) const UNDEFINED: u16 = 0;
+
+/// The cause of a channel that has ended. The status is 200 unless its INVITE failed.
+pub(super) fn hangup_cause(channel: Channel<'_>) -> Cause {
+    let own = channel
+        .cleared_with()
+        .or(channel.leg.ended)
+        .unwrap_or(Cause::NORMAL);
+    let is_up = channel.state == ChannelState::Up;
+    let q850 = if channel.has_hung_up() {
+        let row = &channel.call.row;
+        let is_abandoned =
+            row.visit.is_some() && matches!(row.ending, Some((Disposition::Abandoned, _)));
+        if is_up && is_abandoned && own == Cause::NORMAL {
+            UNDEFINED
+        } else {
+            from_sip(own)
+        }
+    } else {
+        // Dial() passes a caller's cancel on to the phones, and a phone's refusal back to the caller.
+        let other = match channel.state {
+            ChannelState::Ringing => channel.dialled_by(),
+            ChannelState::Down | ChannelState::Ring | ChannelState::Up => channels(channel.call)
+                .max_by_key(|other| other.leg.id)
+                .filter(|last| own.status >= 400 && last.state == ChannelState::Ringing),
+        };
+        other
+            .filter(|other| other.has_hung_up() && own != Cause::ELSEWHERE)
+            .map_or(own.q850, |other| hangup_cause(other).q850)
+    };
+    let has_failed = !is_up && ![UNDEFINED, Cause::NORMAL.q850].contains(&q850);
+    let status = match (has_failed, own.status) {
+        (false, _) => Cause::NORMAL.status,
+        (true, ..300) => Cause::CANCELLED.status,
+        (true, status) => status,
+    };
+    Cause { status, q850 }
+}
+
+/// The mapping of `res_pjsip`. A cause that did not come from the status, such as a `Reason` header's, is kept.
+fn from_sip(cause: Cause) -> u16 {
+    if cause != Cause::from_status(cause.status) {
+        return cause.q850;
+    }
+    match cause.status {
+        404 | 485 | 604 => 1,
+        420 => 3,
+        486 | 600 => 17,
+        408 => 18,
+        480 | 483 => 19,
+        401 | 403 | 407 | 603 => 21,
+        410 => 22,
+        302 => 23,
+        502 => 27,
+        484 => 28,
+        501 => 29,
+        503 | 506..600 => 34,
+        500 => 38,
+        409 => 41,
+        488 | 606 => 58,
+        504 => 102,
+        ..=399 => 16,
+        _ => 127,
+    }
+}
+
+impl Message<'_> {
+    pub(super) fn tech_cause(&mut self, cause: Cause) {
+        if cause.status != Cause::NORMAL.status {
+            self.put("TechCause", cause.status);
+        }
+    }
+}
+
+/// The name of a Q.850 cause.
+pub(super) fn cause_text(cause: u16) -> &'static str {
+    match cause {
+        1 => "Unallocated (unassigned) number",
+        3 => "No route to destination",
+        8 => "Pre-empted",
+        16 => "Normal Clearing",
+        17 => "User busy",
+        18 => "No user responding",
+        19 => "User alerting, no answer",
+        20 => "Subscriber absent",
+        21 => "Call Rejected",
+        22 => "Number changed",
+        23 => "Redirected to new destination",
+        26 => "Answered elsewhere",
+        27 => "Destination out of order",
+        28 => "Invalid number format",
+        29 => "Facility rejected",
+        31 => "Normal, unspecified",
+        34 => "Circuit/channel congestion",
+        38 => "Network out of order",
+        41 => "Temporary failure",
+        42 => "Switching equipment congestion",
+        44 => "Requested channel not available",
+        54 => "Incoming call barred",
+        57 => "Bearer capability not authorized",
+        58 => "Bearer capability not available",
+        65 => "Bearer capability not implemented",
+        88 => "Incompatible destination",
+        102 => "Recover on timer expiry",
+        127 => "Interworking, unspecified",
+        _ => "Unknown",
+    }
+}
