@@ -3,7 +3,9 @@
 mod asterisk;
 mod call_control;
 mod client;
+mod dialplan;
 mod feeds;
+mod headers;
 
 use std::cell::Cell;
 use std::io::Write;

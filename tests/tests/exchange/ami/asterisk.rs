@@ -1,5 +1,6 @@
 //! The same calls and actions on Asterisk and on Strowger. `fixtures/ami/trace.txt` is what both must report.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
 
@@ -9,7 +10,7 @@ use strowger_tests::programs::fixture;
 use strowger_tests::unpacked::Unpacked;
 
 use super::client::{Client, LIBRARIES, Message};
-use super::{CALLER, Phones, TIMEOUT, follower, start};
+use super::{CALLER, Phones, TIMEOUT, dialplan, follower, headers, start};
 
 /// The events whose overall order is compared, with their headers.
 const ORDERED: [(&str, &str); 14] = [
@@ -60,11 +61,8 @@ const ORDERED: [(&str, &str); 14] = [
 fn calls_match_asterisks_trace() {
     let cluster = start();
     let phones = Phones::of(&cluster);
-    compare(
-        "Strowger",
-        &mut Client::login(follower(&cluster), cluster.token()),
-        &phones,
-    );
+    let mut client = Client::login(follower(&cluster), cluster.token());
+    let mut seen = compare("Strowger", &mut client, &phones);
     let log = eventually(TIMEOUT, "the sign-out is logged", || {
         Some(cluster.command(&["queue", "log", "--from", "yesterday"]).1)
             .filter(|log| log.contains("REMOVEMEMBER"))
@@ -96,6 +94,9 @@ fn calls_match_asterisks_trace() {
         "main|PJSIP/1001|REMOVEMEMBER|",
     ];
     assert_eq!(events.collect::<Vec<_>>(), expected, "{log}");
+    seen.extend(remaining_events(&mut client, &phones));
+    headers::check_strowger(&seen);
+    dialplan::contexts(follower(&cluster), cluster.token(), &phones);
     assert!(cluster.panics().is_empty());
 }
 
@@ -105,14 +106,7 @@ fn libraries_see_the_same_on_both() {
     let package = Unpacked::new("asterisk").expect("Asterisk");
     super::install_libraries();
     let cluster = start();
-    let files = [
-        "manager.conf",
-        "queues.conf",
-        "extensions.conf",
-        "pjsip.conf",
-    ]
-    .map(|name| (name, read(name)));
-    let _asterisk = Asterisk::start_quiet(package, &files);
+    let _asterisk = start_asterisk(package);
     let mut phones = Phones::of(&cluster);
     let asterisk = SocketAddr::from(([127, 0, 0, 52], 5060));
     for (name, server, secret) in [
@@ -130,41 +124,113 @@ fn libraries_see_the_same_on_both() {
     }
 }
 
-fn read(name: &str) -> String {
+#[test]
+#[ignore = "make test-long PART=interop"]
+fn asterisk_sends_the_recorded_headers() {
+    let package = Unpacked::new("asterisk").expect("Asterisk");
+    let cluster = start();
+    let _asterisk = start_asterisk(package);
+    let mut phones = Phones::of(&cluster);
+    phones.register(SocketAddr::from(([127, 0, 0, 52], 5060)));
+    let mut client = Client::login(phones.server.ip(), "secret");
+    let mut seen = compare("Asterisk", &mut client, &phones);
+    seen.extend(remaining_events(&mut client, &phones));
+    headers::check_asterisk(&seen);
+}
+
+fn start_asterisk(package: Unpacked) -> Asterisk {
+    let files = [
+        "manager.conf",
+        "queues.conf",
+        "extensions.conf",
+        "pjsip.conf",
+    ]
+    .map(|name| (name, read(name)));
+    let asterisk = Asterisk::start_quiet(package, &files);
+    asterisk.command("module load res_pjsip_refer.so");
+    asterisk
+}
+
+pub fn read(name: &str) -> String {
     std::fs::read_to_string(fixture("fixtures/ami").join(name)).expect("a fixture")
 }
 
 type Scenario = fn(&mut Client, &Phones);
 
-fn compare(name: &str, client: &mut Client, phones: &Phones) {
-    let scenarios: [(&str, Scenario); 8] = [
+/// Checks the trace, and returns all messages.
+fn compare(name: &str, client: &mut Client, phones: &Phones) -> Vec<Message> {
+    let scenarios: [(&str, Scenario); 9] = [
         ("inbound, redirected", inbound),
         ("missed", missed),
         ("outbound", outbound),
+        ("refused", refused),
         ("originated", originated),
         ("abandoned", abandoned),
         ("queued", queued),
         ("transferred", transferred),
         ("pause", pause),
     ];
-    let mut seen = String::new();
+    let (mut seen, mut log) = (String::new(), Vec::new());
     for (title, scenario) in scenarios {
-        client.take();
+        log.extend(client.take());
         scenario(client, phones);
-        for _ in 0..client
-            .log
-            .iter()
-            .filter(|message| header(message, "event") == "Newchannel")
-            .count()
-        {
-            client.event("Hangup");
-        }
+        await_hangups(client);
         let _ = write!(seen, "# {title}\n{}", trace(&client.log));
     }
     assert!(
         seen == read("trace.txt"),
         "{name} differs from trace.txt:\n{seen}"
     );
+    log.extend(client.take());
+    log
+}
+
+fn await_hangups(client: &mut Client) {
+    let new = client
+        .log
+        .iter()
+        .filter(|message| header(message, "event") == "Newchannel");
+    for _ in 0..new.count() {
+        client.event("Hangup");
+    }
+}
+
+/// Causes the events that the trace lacks. Their order differs, so only their headers are compared.
+fn remaining_events(client: &mut Client, phones: &Phones) -> Vec<Message> {
+    client.list("PJSIPShowEndpoints");
+    client.list("ExtensionStateList");
+    let call = phones.carrier.call(phones.server, "1001");
+    phones.answer(client, "1001");
+    let first = phones.desks[0].calls().pop().expect("a call");
+    eventually(TIMEOUT, "it holds", || {
+        first.hold().filter(|status| *status == 200)
+    });
+    client.event("Hold");
+    eventually(TIMEOUT, "it resumes", || {
+        first.resume().filter(|status| *status == 200)
+    });
+    client.event("Unhold");
+    let second = phones.desks[0].call(phones.server, "1002");
+    phones.answer(client, "1002");
+    assert!(second.answered(TIMEOUT));
+    assert_eq!(first.refer_to(&second), Some(202));
+    client.event("AttendedTransfer");
+    first.hang_up();
+    call.hang_up();
+    await_hangups(client);
+    let mut log = client.take();
+
+    client.ok("QueueAdd Queue=main Interface=PJSIP/1001");
+    let call = phones.carrier.call(phones.server, "4000");
+    assert!(call.answered(TIMEOUT));
+    let offer = phones.ringing("1001");
+    client.ok("QueuePause Interface=PJSIP/1001 Paused=true Reason=lunch");
+    offer.refuse(486);
+    client.event("AgentRingNoAnswer");
+    call.hang_up();
+    await_hangups(client);
+    log.extend(client.take());
+    log
 }
 
 fn inbound(client: &mut Client, phones: &Phones) {
@@ -203,7 +269,7 @@ fn inbound(client: &mut Client, phones: &Phones) {
 fn missed(client: &mut Client, phones: &Phones) {
     let call = phones.carrier.call(phones.server, "1002");
     phones.ringing("1002");
-    client.event("Newstate channelstate=5");
+    client.event("DialState");
     call.hang_up();
 }
 
@@ -214,8 +280,18 @@ fn outbound(client: &mut Client, phones: &Phones) {
     call.hang_up();
 }
 
+fn refused(client: &mut Client, phones: &Phones) {
+    for status in [486, 480, 503] {
+        let call = phones.carrier.call(phones.server, "1002");
+        let ringing = phones.ringing("1002");
+        client.event("DialState");
+        ringing.refuse(status);
+        assert!(call.ended(TIMEOUT).is_some());
+    }
+}
+
 fn originated(client: &mut Client, phones: &Phones) {
-    client.send("Originate Channel=PJSIP/1001 Exten=0305550 Context=from-internal Priority=1 CallerID=1001 Async=true Variable=LEAD=crm-7|x");
+    client.send("Originate Channel=PJSIP/1001 Exten=0305550 Context=from-internal Priority=1 CallerID=1001 Async=true Account=lead-17 Variable=LEAD=crm-7|x");
     let own = phones.ringing("1001");
     client.event("Newstate channelstate=5");
     own.answer();
@@ -320,27 +396,18 @@ pub fn trace(log: &[Message]) -> String {
         }
     }
     for new in &channels {
-        let own = log
+        let own: Vec<&Message> = log
             .iter()
-            .filter(|message| message.get("channel") == new.get("channel"));
-        let steps =
-            own.filter_map(
-                |message| match (header(message, "event"), header(message, "cause")) {
-                    ("Newstate", _) => Some(message["channelstatedesc"].clone()),
-                    (event @ ("BridgeEnter" | "BridgeLeave" | "AgentConnect"), _) => {
-                        Some(event.to_owned())
-                    }
-                    // Asterisk has no cause for a caller who abandons, and 127 for a CANCEL.
-                    ("Hangup", "0" | "127") => Some("Hangup 16".to_owned()),
-                    ("Hangup", cause) => Some(format!("Hangup {cause}")),
-                    _ => None,
-                },
-            );
+            .filter(|message| message.get("channel") == new.get("channel"))
+            .collect();
+        let steps: Vec<String> = own.iter().copied().filter_map(step).collect();
+        let details: BTreeSet<String> = own.iter().copied().filter_map(detail).collect();
         let _ = writeln!(
             text,
-            "{}: {}",
+            "{}: {}; {}",
             alias(new["channel"].as_str()),
-            steps.collect::<Vec<_>>().join(", ")
+            steps.join(", "),
+            Vec::from_iter(details).join(", ")
         );
     }
     for response in log.iter().filter(|message| !message.contains_key("event")) {
@@ -352,4 +419,42 @@ pub fn trace(log: &[Message]) -> String {
         );
     }
     text
+}
+
+fn step(message: &Message) -> Option<String> {
+    match header(message, "event") {
+        "Newstate" => Some(message["channelstatedesc"].clone()),
+        event @ ("BridgeEnter" | "BridgeLeave" | "AgentConnect" | "HangupRequest") => {
+            Some(event.to_owned())
+        }
+        "Hangup" => Some(format!(
+            "Hangup {} ({})",
+            message["cause"], message["cause-txt"]
+        )),
+        _ => None,
+    }
+}
+
+/// Asterisk repeats these, and sends them in no fixed order.
+fn detail(message: &Message) -> Option<String> {
+    let [event, variable, value, own, peer] = [
+        "event",
+        "variable",
+        "value",
+        "calleridnum",
+        "connectedlinenum",
+    ]
+    .map(|name| header(message, name));
+    match (event, variable) {
+        // Only Asterisk shows an Originate's `CallerID` as the connected line.
+        ("NewConnectedLine", _) if peer != own => Some(format!("{event} {peer}")),
+        ("NewCallerid", _) => Some(format!("{event} {own}")),
+        ("NewAccountCode", _) => Some(format!("{event} {}", header(message, "accountcode"))),
+        ("DialState" | "SoftHangupRequest", _) => Some(event.to_owned()),
+        ("VarSet", "DIALSTATUS" | "ABANDONED") if value != "-" => {
+            Some(format!("{variable}={value}"))
+        }
+        ("VarSet", "ANSWEREDTIME" | "DIALEDTIME") if value != "-" => Some(variable.to_owned()),
+        _ => None,
+    }
 }

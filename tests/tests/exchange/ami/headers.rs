@@ -1,0 +1,127 @@
+//! The header set of every event and list item. `fixtures/ami/headers.txt` has Asterisk's, and the manual must name
+//! whatever Strowger sends differently.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use strowger_tests::manual;
+
+use super::asterisk::read;
+use super::client::Message;
+
+/// A complete block is written as `PREFIX<name>`. Its first header reveals the prefix.
+const BLOCKS: [(&str, &str); 2] = [
+    (
+        "<channel>",
+        "channelstatedesc channel channelstate calleridnum calleridname connectedlinenum \
+         connectedlinename language accountcode context exten priority uniqueid linkedid",
+    ),
+    (
+        "<bridge>",
+        "bridgetype bridgeuniqueid bridgetechnology bridgecreator bridgename bridgenumchannels \
+         bridgevideosourcemode",
+    ),
+];
+
+/// By event. A header that only some instances have ends in `?`.
+type HeaderSets = BTreeMap<String, BTreeSet<String>>;
+
+pub fn check_asterisk(log: &[Message]) {
+    let (mut seen, unsent) = (header_sets(log), section("Events that are not sent"));
+    seen.retain(|event, _| !mentions(&unsent, event));
+    let lines: Vec<String> = seen
+        .iter()
+        .map(|(event, names)| format!("{event} {}", Vec::from_iter(names.clone()).join(" ")))
+        .collect();
+    assert!(
+        seen == recorded(),
+        "Asterisk differs from headers.txt:\n{}",
+        lines.join("\n")
+    );
+}
+
+pub fn check_strowger(log: &[Message]) {
+    let (seen, expected) = (header_sets(log), recorded());
+    assert_eq!(Vec::from_iter(seen.keys()), Vec::from_iter(expected.keys()));
+    let (table, mut undocumented) = (section("Headers"), Vec::new());
+    for (event, names) in &seen {
+        for name in names.symmetric_difference(&expected[event]) {
+            if !table
+                .lines()
+                .any(|row| mentions(row, event) && mentions(row, name.trim_end_matches('?')))
+            {
+                undocumented.push((event, name));
+            }
+        }
+    }
+    assert!(
+        undocumented.is_empty(),
+        "differences that ami-events.md lacks: {undocumented:?}"
+    );
+}
+
+fn header_sets(log: &[Message]) -> HeaderSets {
+    let mut instances = BTreeMap::<String, Vec<BTreeSet<String>>>::new();
+    for message in log {
+        if let Some(event) = message.get("event") {
+            instances
+                .entry(event.clone())
+                .or_default()
+                .push(header_names(message));
+        }
+    }
+    let merged = instances.into_iter().map(|(event, sets)| {
+        let names: BTreeSet<String> = sets
+            .iter()
+            .flatten()
+            .map(|name| match sets.iter().all(|set| set.contains(name)) {
+                true => name.clone(),
+                false => format!("{name}?"),
+            })
+            .collect();
+        (event, names)
+    });
+    merged.collect()
+}
+
+fn header_names(message: &Message) -> BTreeSet<String> {
+    let mut names: BTreeSet<String> = message.keys().cloned().collect();
+    names.remove("event");
+    for (block, headers) in BLOCKS {
+        let (first, _) = headers.split_once(' ').expect("several headers");
+        for prefix in message.keys().filter_map(|name| name.strip_suffix(first)) {
+            let all: BTreeSet<String> = headers
+                .split(' ')
+                .map(|name| [prefix, name].concat())
+                .collect();
+            if all.is_subset(&names) {
+                names = &names - &all;
+                names.insert([prefix, block].concat());
+            }
+        }
+    }
+    names
+}
+
+fn recorded() -> HeaderSets {
+    let text = read("headers.txt");
+    let lines = text.lines().filter_map(|line| line.split_once(' '));
+    lines
+        .map(|(event, names)| {
+            (
+                event.to_owned(),
+                names.split(' ').map(str::to_owned).collect(),
+            )
+        })
+        .collect()
+}
+
+fn section(title: &str) -> String {
+    let page = manual::page("integrators/ami-events.md");
+    let section = page.split("\n### ").find(|part| part.starts_with(title));
+    section.expect("the manual has it").to_owned()
+}
+
+fn mentions(text: &str, name: &str) -> bool {
+    text.split([' ', '\n', '`', ',', '.', ';'])
+        .any(|word| word.eq_ignore_ascii_case(name))
+}
