@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use bytes::BytesMut;
@@ -21,6 +21,9 @@ impl<T: AsyncRead + AsyncWrite + Send + Sync + Unpin> Stream for T {}
 pub(crate) struct Connection {
     stream: Box<dyn Stream>,
     pub(crate) source: IpAddr,
+    pub(crate) local: SocketAddr,
+    pub(crate) remote: SocketAddr,
+    pub(crate) is_tls: bool,
     admission: Admission,
 }
 
@@ -41,6 +44,7 @@ impl Connection {
         tls: Option<TlsAcceptor>,
         slot: Slot<IpAddr>,
     ) -> io::Result<Self> {
+        let (local, remote, is_tls) = (tcp.local_addr()?, tcp.peer_addr()?, tls.is_some());
         tcp.set_nodelay(true)?;
         SockRef::from(&tcp).set_tcp_keepalive(&TcpKeepalive::new().with_time(limits::KEEPALIVE))?;
         let deadline = Instant::now() + limits::LOGIN_TIMEOUT;
@@ -51,6 +55,9 @@ impl Connection {
         Ok(Self {
             stream,
             source,
+            local,
+            remote,
+            is_tls,
             admission: Admission::Anonymous {
                 deadline,
                 _slot: slot,

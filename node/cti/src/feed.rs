@@ -30,6 +30,7 @@ pub(crate) struct Entry {
     pub(crate) calls: Vec<Call>,
     pub(crate) agents: Vec<Agent>,
     pub(crate) extensions: Vec<(Extension, Presence)>,
+    pub(crate) user_events: Vec<Vec<(String, String)>>,
     /// It lists everything: what is missing is gone.
     pub(crate) is_complete: bool,
     /// Sessions have to check their tokens.
@@ -59,6 +60,7 @@ impl Entry {
                 .map(|row| Agent::from_row(state, row))
                 .collect(),
             extensions: extensions.collect(),
+            user_events: Vec::new(),
             is_complete: true,
             has_tokens: true,
         }
@@ -132,6 +134,7 @@ impl Observer for Feed {
             || !changes.agents.is_empty()
             || !extensions.is_empty()
             || changes.has_tokens
+            || !changes.user_events.is_empty()
         {
             let agents = changes
                 .agents
@@ -145,6 +148,7 @@ impl Observer for Feed {
                     .iter()
                     .map(|key| (key.1.clone(), Presence::for_extension(state, key)))
                     .collect(),
+                user_events: changes.user_events.to_vec(),
                 is_complete: false,
                 has_tokens: changes.has_tokens,
             };

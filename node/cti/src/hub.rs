@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use strowger_core::ids::{AgentId, CallId, Extension};
 use strowger_core::security::access::Role;
 use strowger_core::state::{SharedState, State};
-use strowger_platform::masking::Mask;
+use strowger_platform::masking::{HIDDEN, Mask};
 use strowger_service::security::access_scope::{AccessScope, ScopedResource};
 use strowger_service::security::principal::Principal;
 use tokio::sync::broadcast;
@@ -215,6 +215,7 @@ impl Inner {
             self.presence.insert(number.clone(), *presence) != Some(*presence)
         });
         update.extensions = entry.extensions;
+        update.user_events = entry.user_events;
         update
     }
 
@@ -238,6 +239,7 @@ impl Inner {
                 leg.assigned_id.clone_from(&old.assigned_id);
                 leg.extension.clone_from(&old.extension);
                 leg.trunk.clone_from(&old.trunk);
+                leg.member.clone_from(&old.member);
             }
         }
     }
@@ -301,13 +303,32 @@ impl Audience {
                 .cloned()
                 .collect(),
             originated: all.originated.clone(),
+            user_events: self.user_events(&all.user_events),
             ..Update::default()
         };
         let count = update.calls.len()
             + update.agents.len()
             + update.extensions.len()
-            + update.originated.len();
+            + update.originated.len()
+            + update.user_events.len();
         (count > 0).then_some(update)
+    }
+
+    /// User events belong to no queue or client. Their values are masked like call data.
+    fn user_events(&self, all: &[Vec<(String, String)>]) -> Vec<Vec<(String, String)>> {
+        if !self.scope.is_unrestricted() {
+            return Vec::new();
+        }
+        let mut events = all.to_vec();
+        for (name, value) in events.iter_mut().flatten() {
+            *value = match name != "UserEvent"
+                && (self.mask.hides_content() || self.mask.hides_names())
+            {
+                true => HIDDEN.to_owned(),
+                false => self.mask.redact_text(value).into_owned(),
+            };
+        }
+        events
     }
 
     fn call(&mut self, state: &State, call: &Arc<Call>) -> Option<Change<Call>> {

@@ -47,6 +47,7 @@ pub(crate) struct Cti {
     context: Arc<NodeContext>,
     handlers: Handlers,
     hub: Hub,
+    started: std::time::Instant,
     /// Connections that have not logged in, by source.
     anonymous: Arc<Quota<IpAddr>>,
     /// Sessions, by the name of their token.
@@ -75,6 +76,7 @@ pub fn start(
         context: Arc::clone(context),
         handlers,
         hub: Hub::new(feed, context.state.clone()),
+        started: std::time::Instant::now(),
         anonymous: Quota::new(limits::connections() / 2),
         sessions: Quota::new(limits::connections() / 2),
     });

@@ -39,8 +39,29 @@ impl Cti {
     ) -> Result<Session, ApiError> {
         self.context.check_available()?;
         let bearer = login::with_token(&self.context, token, connection.source)?;
+        self.open_session(connection, &bearer)
+    }
+
+    /// Logs in with the response to an MD5 challenge.
+    pub(crate) fn login_with_key(
+        self: &Arc<Self>,
+        connection: &mut Connection,
+        user: &str,
+        challenge_and_key: (&str, &str),
+    ) -> Result<Session, ApiError> {
+        self.context.check_available()?;
+        let bearer =
+            login::with_ami_key(&self.context, user, challenge_and_key, connection.source)?;
+        self.open_session(connection, &bearer)
+    }
+
+    fn open_session(
+        self: &Arc<Self>,
+        connection: &mut Connection,
+        bearer: &Principal,
+    ) -> Result<Session, ApiError> {
         self.context
-            .permit(&bearer, route(ops::events::OPERATION), &[])?;
+            .permit(bearer, route(ops::events::OPERATION), &[])?;
         let slot = self.sessions.take(bearer.name.clone());
         let slot = slot.ok_or_else(|| {
             OperatorError::new(
@@ -50,7 +71,7 @@ impl Cti {
             )
         })?;
         connection.authenticated(slot);
-        let (audience, batches) = self.hub.subscribe(&bearer);
+        let (audience, batches) = self.hub.subscribe(bearer);
         Ok(Session {
             cti: Arc::clone(self),
             author: bearer.author,

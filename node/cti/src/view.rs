@@ -1,9 +1,11 @@
 //! Calls, agents and extensions as CTI clients see them. Everything follows from replicated rows, so all nodes show
 //! the same ids.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strowger_core::acd::agent::{AgentRow, AgentState};
+use strowger_core::acd::membership::{MemberLabels, QueueMembership};
 use strowger_core::call::data::Variables;
 use strowger_core::call::{CallRow, Cause, LegRole, LegRow};
 use strowger_core::ids::{AgentId, CallId, Extension, LegId, QueueName, TrunkName};
@@ -37,6 +39,8 @@ pub struct Update {
     pub agents: Vec<Change<Agent>>,
     /// Extensions.
     pub extensions: Vec<(Extension, Presence)>,
+    /// The headers of AMI user events.
+    pub(crate) user_events: Vec<Vec<(String, String)>>,
     /// Calls in which an originated party has stopped ringing. Not scoped or masked: only for the session that dialled.
     pub(crate) originated: Vec<Arc<Call>>,
 }
@@ -93,6 +97,8 @@ pub struct Leg {
     pub trunk: Option<TrunkName>,
     /// The agent to whom a queue offered the call.
     pub agent: Option<AgentId>,
+    /// That agent's names in the queue.
+    pub member: MemberLabels,
     /// We called the party.
     pub is_outgoing: bool,
     /// When it began.
@@ -120,8 +126,12 @@ pub struct Agent {
     pub state: AgentState,
     /// The not-ready reason, which may wait for the end of a call.
     pub paused: Option<String>,
-    /// The queues served, including loans.
+    /// The queues served, including loans, without those that the agent has left.
     pub queues: Vec<QueueName>,
+    /// Per-queue state. It is not scoped: read it only for `queues`.
+    pub memberships: BTreeMap<QueueName, QueueMembership>,
+    /// The agent's own wrap-up time, or 0.
+    pub wrap_ms: u64,
     /// Calls answered since sign-in.
     pub calls: u64,
     /// The time of sign-in.
@@ -286,8 +296,18 @@ impl Leg {
                 && call.callback.is_none()
                 && own.map(|other| other.id).min() == Some(leg.id)
         });
+        let member = agent.as_ref().and_then(|agent| {
+            let row = state.agents.get(&(call.tenant.clone(), agent.clone()))?;
+            Some(
+                row.memberships
+                    .get(&call.visit.as_ref()?.queue)?
+                    .labels
+                    .clone(),
+            )
+        });
         Self {
             id: leg.id,
+            member: member.unwrap_or_default(),
             assigned_id: assigned_id.cloned(),
             number: party.number,
             name: configured.unwrap_or(party.display),
@@ -311,6 +331,13 @@ impl Leg {
 impl Agent {
     pub(crate) fn from_row(state: &State, row: &AgentRow) -> Self {
         let site = state.site(&row.tenant);
+        let spec = site.and_then(|site| site.agents.get(&row.id));
+        let mut memberships = row.memberships.clone();
+        if !state.has_level(3) {
+            for queue in row.queues(spec) {
+                memberships.entry(queue.clone()).or_default().calls = row.calls;
+            }
+        }
         Self {
             id: row.id.clone(),
             name: site
@@ -323,10 +350,9 @@ impl Agent {
                 true => state.not_ready_reason(row),
                 false => row.paused.clone(),
             },
-            queues: row
-                .queues(site.and_then(|site| site.agents.get(&row.id)))
-                .cloned()
-                .collect(),
+            queues: row.joined_queues(spec).cloned().collect(),
+            memberships,
+            wrap_ms: spec.and_then(|spec| spec.wrap_ms).unwrap_or(0),
             calls: row.calls,
             signed_in_at: row.at_work_since,
             last_call_at: row.workplace.last.as_ref().map(|last| last.ended_at),

@@ -19,8 +19,8 @@ use super::channel::{
 };
 use super::events::Events;
 use super::filter::Class;
+use super::members::member_names;
 use super::message::Message;
-use super::queues::member_name;
 use crate::view::{Call, Update};
 
 /// Live channels over all calls of an update, since a leg may move between them.
@@ -444,14 +444,14 @@ fn agent_event<'e>(name: &str, agent: Channel<'_>, events: &'e mut Events) -> Op
         .visit
         .as_ref()
         .filter(|_| agent.leg.agent.is_some())?;
-    let interface = format!("PJSIP/{}", agent.endpoint());
+    let (member, interface) = member_names(&agent.leg.member, &agent.leg.name, agent.endpoint());
     let mut event = events.add(Class::Agent, name);
     event
         .channel("", agent.dialled_by())
         .channel("Dest", agent)
         .put("Queue", &visit.queue)
         .put("Interface", &interface)
-        .put("MemberName", member_name(&agent.leg.name, &interface));
+        .put("MemberName", member);
     Some(event)
 }
 

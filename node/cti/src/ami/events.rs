@@ -5,7 +5,7 @@ use strowger_core::ids::CallId;
 use super::dialplan::Dialplan;
 use super::filter::{Class, Filters};
 use super::message::Message;
-use super::{call_events, extensions, queues};
+use super::{call_events, extensions, members};
 use crate::view::Update;
 
 #[derive(Default)]
@@ -45,7 +45,7 @@ impl Events {
     fn serialise(update: &Update, mut events: Self) -> Self {
         // A member is added or unpaused before being called.
         for change in &update.agents {
-            queues::membership_events(change, &mut events);
+            members::membership_events(change, &mut events);
         }
         call_events::translate(update, &mut events);
         for (number, presence) in &update.extensions {
@@ -57,7 +57,13 @@ impl Events {
             );
         }
         for change in &update.agents {
-            queues::status_events(change, &mut events);
+            members::status_events(change, &mut events);
+        }
+        for headers in &update.user_events {
+            let mut event = events.add(Class::User, "UserEvent");
+            for (name, value) in headers {
+                event.put(name, value);
+            }
         }
         events
     }

@@ -1,13 +1,18 @@
 //! Extension states (hints) and endpoints.
 
+use std::collections::BTreeMap;
+
 use strowger_api::ops;
 use strowger_core::ids::Extension;
+use strowger_core::pbx::registration::Binding;
+use strowger_service::crm::customers::tenant_and_site;
 use strowger_service::security::access_scope::ScopedResource;
 
 use super::Manager;
-use super::channel::INTERNAL;
+use super::call_actions::all;
+use super::channel::{INTERNAL, endpoint_in};
 use super::message::{Message, Request};
-use super::response::{Outcome, Response};
+use super::response::{Failure, Outcome, Response};
 use crate::view::Presence;
 
 impl Manager {
@@ -42,16 +47,126 @@ impl Manager {
 
     pub(super) fn endpoints(&self, response: &mut Response) -> Outcome {
         let presences = self.presences(None)?;
+        let (contacts, active) = (
+            self.contacts(None).unwrap_or_default(),
+            self.active_channels(),
+        );
         response.start_list("A listing of Endpoints follows, presented as EndpointList events");
         for (number, presence) in presences {
+            let bindings = contacts.get(&number).map_or(&[][..], Vec::as_slice);
             response
                 .item("EndpointList")
                 .put("ObjectType", "endpoint")
                 .put("ObjectName", &number)
+                .put("Transport", "")
                 .put("Aor", &number)
-                .put("DeviceState", names(presence).2);
+                .put("Auths", &number)
+                .put("OutboundAuths", "")
+                .put("Contacts", contact_list(&number, bindings))
+                .put("DeviceState", names(presence).2)
+                .put(
+                    "ActiveChannels",
+                    active.get(&number).map_or("", String::as_str),
+                );
         }
         response.end_list("EndpointListComplete")
+    }
+
+    pub(super) fn endpoint(&self, request: &Request, response: &mut Response) -> Outcome {
+        let name = endpoint_in(
+            request
+                .get("Endpoint")
+                .ok_or("PJSIPShowEndpoint requires an endpoint name")?,
+        );
+        let (number, presence) = self
+            .presences(Some(name))?
+            .pop()
+            .ok_or_else(|| Failure(format!("Unable to retrieve endpoint {name}")))?;
+        let bindings = self
+            .contacts(Some(name))
+            .unwrap_or_default()
+            .remove(&number)
+            .unwrap_or_default();
+        let (_, site) = tenant_and_site(&self.cti.context)?;
+        let display = site
+            .extensions
+            .get(&number)
+            .and_then(|spec| spec.name.as_deref())
+            .unwrap_or_default();
+        response.start_list("Following are Events for each object associated with the Endpoint");
+        response
+            .item("EndpointDetail")
+            .put("ObjectType", "endpoint")
+            .put("ObjectName", &number)
+            .put("Context", INTERNAL)
+            .put("Callerid", format!("\"{display}\" <{number}>"))
+            .put("Aors", &number)
+            .put("Auth", &number)
+            .put("DeviceState", names(presence).2)
+            .put(
+                "ActiveChannels",
+                self.active_channels().remove(&number).unwrap_or_default(),
+            );
+        response
+            .item("AorDetail")
+            .put("ObjectType", "aor")
+            .put("ObjectName", &number)
+            .put(
+                "Contacts",
+                contact_list(&number, &bindings).trim_end_matches(','),
+            )
+            .put("TotalContacts", bindings.len())
+            .put("ContactsRegistered", bindings.len())
+            .put("EndpointName", &number);
+        list_contacts(response, &number, &bindings);
+        response.end_list("EndpointDetailComplete")
+    }
+
+    pub(super) fn contact_statuses(&self, response: &mut Response) -> Outcome {
+        let contacts = self.contacts(None)?;
+        response.start_list("Following are ContactStatusEvents for each Inbound registration");
+        for (number, bindings) in &contacts {
+            list_contacts(response, number, bindings);
+        }
+        response.end_list("ContactStatusDetailComplete")
+    }
+
+    /// The registrations of all extensions or of one. Only unscoped tokens see them.
+    fn contacts(&self, only: Option<&str>) -> Outcome<BTreeMap<Extension, Vec<Binding>>> {
+        if !self.session.principal()?.scope.is_unrestricted() {
+            return Err("Permission denied".into());
+        }
+        self.session.authorize(ops::registration_list::OPERATION)?;
+        let now = self.cti.context.now();
+        let state = self.cti.context.state.read();
+        let mut contacts = BTreeMap::new();
+        for ((_, number), row) in &state.registrations {
+            if only.is_none_or(|only| only == number.as_str()) {
+                let live = row
+                    .bindings
+                    .iter()
+                    .filter(|binding| binding.expires_at > now);
+                contacts.insert(number.clone(), live.cloned().collect());
+            }
+        }
+        Ok(contacts)
+    }
+
+    /// Each extension's channel names, separated by commas.
+    fn active_channels(&self) -> BTreeMap<Extension, String> {
+        let mut active: BTreeMap<Extension, Vec<String>> = BTreeMap::new();
+        for channel in all(&self.session.calls()) {
+            if let Some(number) = &channel.leg.extension {
+                active
+                    .entry(number.clone())
+                    .or_default()
+                    .push(channel.name());
+            }
+        }
+        active
+            .into_iter()
+            .map(|(number, names)| (number, names.join(",")))
+            .collect()
     }
 
     /// The extensions in scope, or only one of them.
@@ -91,6 +206,43 @@ pub(super) fn put_status(
         .put("Hint", hint)
         .put("Status", status)
         .put("StatusText", text);
+}
+
+fn contact_list(number: &Extension, bindings: &[Binding]) -> String {
+    bindings
+        .iter()
+        .flat_map(|binding| [number.as_str(), "/", binding.contact.as_str(), ","])
+        .collect()
+}
+
+fn list_contacts(response: &mut Response, number: &Extension, bindings: &[Binding]) {
+    for binding in bindings {
+        response
+            .item("ContactStatusDetail")
+            .put("AOR", number)
+            .put("URI", &binding.contact)
+            .put("UserAgent", "unknown")
+            .put("RegExpire", binding.expires_at.0 / 1_000)
+            .put("ViaAddress", binding.flow.remote)
+            .put("CallID", &binding.call_id)
+            .put(
+                "Status",
+                if binding.is_silent {
+                    "Unreachable"
+                } else {
+                    "Reachable"
+                },
+            )
+            .put("RoundtripUsec", "N/A")
+            .put("EndpointName", number)
+            .put("ID", format!("{number};@{}", binding.contact))
+            .put("AuthenticateQualify", 0)
+            .put("OutboundProxy", "")
+            .put("Path", binding.flow.path.join(","))
+            .put("QualifyFrequency", 0)
+            .put("QualifyTimeout", "0.000")
+            .put("Qualify2xxOnly", 0);
+    }
 }
 
 /// `Status`, `StatusText` and `DeviceState`.

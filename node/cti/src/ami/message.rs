@@ -46,6 +46,11 @@ pub fn decode(buffer: &mut BytesMut) -> io::Result<Option<Request>> {
 }
 
 impl Request {
+    /// All headers, in order.
+    pub fn headers(&self) -> &[(String, String)] {
+        &self.0
+    }
+
     /// The non-empty values of a header. Names are case-insensitive.
     pub fn all(&self, name: &'static str) -> impl Iterator<Item = &str> {
         self.0

@@ -5,29 +5,33 @@ mod call_actions;
 mod call_events;
 mod cause;
 mod channel;
+mod cli;
 mod delivery;
 mod dialplan;
 mod events;
 mod extensions;
 pub mod filter;
+mod login;
+mod member_actions;
+mod member_fallback;
+mod members;
 pub mod message;
 mod originate;
 mod queues;
 mod response;
 mod status;
+mod system;
 
 use std::io;
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use strowger_platform::fault::code;
 use tokio::time::{Instant, sleep_until};
 
 pub(crate) use self::channel::CHANNEL_ID;
 use self::delivery::Delivery;
 pub(crate) use self::delivery::Rendered;
-use self::events::Events;
-use self::filter::{Class, Filters};
+use self::filter::Filters;
 use self::message::{Request, decode};
 use self::originate::Originate;
 use self::response::{Failure, Outcome, Response};
@@ -40,12 +44,16 @@ const VERSION: &str = "11.0.0";
 const ACTION_ID_BYTES: usize = 256;
 
 /// For `ListCommands`.
-const ACTIONS: [(&str, &str); 25] = [
+const ACTIONS: &[(&str, &str)] = &[
+    ("Agents", "List agent pool channels"),
     ("Atxfer", "Start an attended transfer"),
     ("BlindTransfer", "Transfer the other party"),
     ("CancelAtxfer", "Cancel an attended transfer"),
+    ("Challenge", "Get an MD5 challenge"),
+    ("Command", "Run a status command"),
     ("CoreSettings", "Show the versions"),
     ("CoreShowChannels", "List channels"),
+    ("CoreStatus", "Show uptime and call counts"),
     ("Events", "Select event classes"),
     ("ExtensionState", "Show an extension's state"),
     ("ExtensionStateList", "List extension states"),
@@ -56,17 +64,25 @@ const ACTIONS: [(&str, &str); 25] = [
     ("Login", "Log in with a token"),
     ("Logoff", "End the session"),
     ("Originate", "Click-to-dial"),
+    ("PJSIPShowEndpoint", "Show an extension"),
     ("PJSIPShowEndpoints", "List extensions"),
+    (
+        "PJSIPShowRegistrationInboundContactStatuses",
+        "List registrations",
+    ),
     ("Ping", "Keepalive"),
     ("PlayDTMF", "Send a DTMF digit"),
-    ("QueueAdd", "Sign in or lend an agent"),
-    ("QueuePause", "Set an agent to Not ready or Ready"),
-    ("QueueRemove", "End a loan or sign out an agent"),
+    ("QueueAdd", "Log an agent in to a queue"),
+    ("QueuePause", "Pause or unpause a member"),
+    ("QueuePenalty", "Set a member's penalty"),
+    ("QueueRemove", "Log an agent out of a queue"),
+    ("QueueReset", "Reset queue counters"),
     ("QueueStatus", "List queues, members and callers"),
     ("QueueSummary", "Summarise queues"),
     ("Redirect", "Transfer a channel"),
     ("Setvar", "Set call data"),
     ("Status", "Show channel status"),
+    ("UserEvent", "Send an event to all clients"),
 ];
 
 /// A client that has logged in.
@@ -97,7 +113,7 @@ async fn converse(cti: Arc<Cti>, connection: &mut Connection) -> io::Result<()> 
         .write(format!("Asterisk Call Manager/{VERSION}\r\n").as_bytes())
         .await?;
     let mut input = BytesMut::new();
-    let Some(mut manager) = log_in(cti, connection, &mut input).await? else {
+    let Some(mut manager) = login::log_in(cti, connection, &mut input).await? else {
         return Ok(());
     };
     let (mut is_reading, mut logoff) = (true, None);
@@ -168,44 +184,6 @@ fn action(request: &Request) -> String {
         .to_ascii_lowercase()
 }
 
-/// Answers requests up to the Login. A failed one closes the connection.
-async fn log_in(
-    cti: Arc<Cti>,
-    connection: &mut Connection,
-    input: &mut BytesMut,
-) -> io::Result<Option<Manager>> {
-    while let Some(request) = next_request(connection, input).await? {
-        let mut response = Response::for_request(&request);
-        match action(&request).as_str() {
-            "login" => {
-                let login = cti.login(connection, request.get("Secret").unwrap_or_default());
-                let manager = match login {
-                    Ok(session) => Some(Manager::welcome(cti, session, &request, &mut response)),
-                    Err(refused) => {
-                        match refused.0.code == code::UNAUTHORIZED {
-                            true => response.error("Authentication failed"),
-                            false => response.error(format!(
-                                "Authentication failed: {}",
-                                Failure::from(refused).0
-                            )),
-                        }
-                        None
-                    }
-                };
-                connection.write(response.text.as_bytes()).await?;
-                return Ok(manager);
-            }
-            "logoff" => return log_off(connection, response).await.map(|()| None),
-            "challenge" => {
-                response.error("MD5 authentication is not supported: send the token as Secret")
-            }
-            _ => response.error("Permission denied"),
-        }
-        connection.write(response.text.as_bytes()).await?;
-    }
-    Ok(None)
-}
-
 async fn log_off(connection: &mut Connection, mut response: Response) -> io::Result<()> {
     response
         .begin("Response", "Goodbye")
@@ -214,24 +192,6 @@ async fn log_off(connection: &mut Connection, mut response: Response) -> io::Res
 }
 
 impl Manager {
-    fn welcome(cti: Arc<Cti>, session: Session, login: &Request, response: &mut Response) -> Self {
-        let mut filters = Filters::default();
-        filters.set_mask(login.get("Events").unwrap_or("on"));
-        response.success().put("Message", "Authentication accepted");
-        let mut events = Events::default();
-        events
-            .add(Class::System, "FullyBooted")
-            .put("Status", "Fully Booted");
-        events.select(&filters, &mut response.text);
-        Self {
-            cti,
-            session,
-            filters,
-            delivery: Delivery::for_user(login.get("Username")),
-            originates: Vec::new(),
-        }
-    }
-
     async fn execute(&mut self, request: &Request, response: &mut Response) -> Outcome {
         if request
             .get("ActionID")
@@ -260,9 +220,19 @@ impl Manager {
             "extensionstate" => self.extension_state(request, response),
             "extensionstatelist" => self.extension_states(response),
             "pjsipshowendpoints" => self.endpoints(response),
+            "pjsipshowendpoint" => self.endpoint(request, response),
+            "pjsipshowregistrationinboundcontactstatuses" => self.contact_statuses(response),
             "queueadd" => self.queue_add(request, response).await,
             "queueremove" => self.queue_remove(request, response).await,
             "queuepause" => self.queue_pause(request, response).await,
+            "queuepenalty" => self.queue_penalty(request, response).await,
+            "queuereset" => self.queue_reset(request, response).await,
+            // Our agents are queue members; none waits on a channel as in Asterisk's agent pool.
+            "agents" => {
+                response.start_list("Agents will follow");
+                response.end_list("AgentsComplete")
+            }
+            "userevent" => self.user_event(request, response).await,
             "queuestatus" => self.queue_status(request, response),
             "queuesummary" => self.queue_summary(request, response),
             _ => self.session_action(request, response),
@@ -289,17 +259,9 @@ impl Manager {
                 );
                 Ok(())
             }
-            "coresettings" => {
-                response
-                    .success()
-                    .put("AMIversion", VERSION)
-                    .put("AsteriskVersion", "22.0.0")
-                    .put(
-                        "SystemName",
-                        format!("Strowger {}", strowger_platform::VERSION),
-                    );
-                Ok(())
-            }
+            "coresettings" => self.core_settings(response),
+            "corestatus" => self.core_status(response),
+            "command" => self.cli_command(request, response),
             "listcommands" => {
                 let mut message = response.success();
                 for (name, synopsis) in ACTIONS {

@@ -122,7 +122,7 @@ fn is_bridged(channel: Channel<'_>) -> bool {
         .any(|other| other.leg.id == channel.leg.id)
 }
 
-fn bridge_of(channel: Channel<'_>) -> String {
+pub(super) fn bridge_of(channel: Channel<'_>) -> String {
     if is_bridged(channel) {
         bridge_id(channel.call)
     } else {
@@ -131,7 +131,7 @@ fn bridge_of(channel: Channel<'_>) -> String {
 }
 
 /// The dialplan application that Asterisk would be running, with its argument.
-fn application(channel: Channel<'_>) -> (&'static str, String) {
+pub(super) fn application(channel: Channel<'_>) -> (&'static str, String) {
     let is_first = channels(channel.call)
         .next()
         .is_some_and(|first| first.leg.id == channel.leg.id);

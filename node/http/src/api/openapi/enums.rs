@@ -52,6 +52,7 @@ fn enums() -> Vec<(&'static str, String, &'static str)> {
         ("LeadListState", "active paused expired deleted".into(), "LeadList"),
         ("LegState", "proceeding ringing answered held ended".into(), "Leg Party"),
         ("MailboxImportState", "running paused done".into(), "MailboxImport"),
+        ("MembershipState", "joined paused left".into(), "AgentMembershipEvent"),
         ("MessageStatus", MessageStatus::ALL.map(MessageStatus::as_str).join(" "),
             "ConversationMessage.status MessageProblem.status InteractionDeliveryEvent.status"),
         ("NodeState", "up suspect down draining catching_up".into(), "Node"),
