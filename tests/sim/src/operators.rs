@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_actors::command_client::CommandClient;
+use strowger_core::acd::membership::MembershipChange;
 use strowger_core::ids::NodeId;
 use strowger_core::state::State;
 use strowger_core::state::command::{Action, Command, Reply, SiteApply};
@@ -88,6 +89,13 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
             },
         );
     }
+    if world.calm && agent.memberships.values().any(|member| !member.is_active()) {
+        // Signing in again rejoins every queue.
+        return act(Action::SignIn {
+            agent: agent.id,
+            extension: None,
+        });
+    }
     if world.calm {
         // No node stays drained for ever.
         let draining = state.nodes.values().find(|node| node.draining);
@@ -98,6 +106,19 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
         return None;
     }
     match world.chance.within(0, 99) {
+        6..=13 if state.has_level(3) && world.plan.customers == 0 => {
+            let spec = state.site(&agent.tenant)?.agents.get(&agent.id);
+            let queues: Vec<_> = agent.queues(spec).cloned().collect();
+            let queue = world.chance.pick(&queues)?.clone();
+            let change = match world.chance.within(0, 2) {
+                _ if agent.has_left(&queue) => MembershipChange::Join(queue, Box::default()),
+                _ if agent.queue_pause(&queue).is_some() => MembershipChange::Unpause(Some(queue)),
+                0 => MembershipChange::Leave(queue),
+                1 => MembershipChange::Pause(Some(queue), String::from("tea")),
+                _ => MembershipChange::Penalty(Some(queue), 1),
+            };
+            act(Action::Membership(agent.id, change))
+        }
         0..=9 => act(Action::SignOut { agent: agent.id }),
         19 if state.has_level(3) && world.plan.customers == 0 => {
             act(Action::StartWrapUp { agent: agent.id })

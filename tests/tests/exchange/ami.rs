@@ -1,5 +1,6 @@
 //! AMI from outside: access control, limits, attended transfers and failover.
 
+mod applications;
 mod asterisk;
 mod call_control;
 mod client;
@@ -40,7 +41,7 @@ fn tokens_scopes_and_call_control() {
     admin.event("QueueMemberAdded queue=other");
     admin.ok("QueueRemove Queue=other Interface=SIP/1001");
     admin.event("QueueMemberRemoved queue=other");
-    admin.fails("Command Command=reload", "Invalid/unknown command: Command");
+    admin.fails("Reload", "Invalid/unknown command: Reload");
     admin.fails("Filter Operation=Add Filter=(", "did not compile");
     admin.fails(
         &format!("Ping Padding={}", "x".repeat(16_400)),
@@ -96,7 +97,10 @@ fn scopes(cluster: &Cluster, phones: &Phones, admin: &mut Client) {
         .iter()
         .filter_map(|message| message.get("event").map(String::as_str))
         .collect();
-    assert_eq!(events, ["FullyBooted", "Newchannel", "Hangup"]);
+    assert_eq!(
+        events,
+        ["FullyBooted", "SuccessfulAuth", "Newchannel", "Hangup"]
+    );
     assert!(
         api.with_token(&token)
             .download("/v1/queue-log")

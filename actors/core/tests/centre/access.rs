@@ -4,9 +4,10 @@ use strowger_core::ids::{AgentId, NodeId, QueueName, TokenId};
 use strowger_core::limits::{AUDIT_TEXT_BYTES, DAY_MS, TOKENS};
 use strowger_core::operations::event::Value;
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::security::access::{AuditRow, Author, Role, TokenSpec};
+use strowger_core::security::access::{AuditRow, Author, Role, TokenOptions, TokenSpec};
 use strowger_core::state::command::{Action, AuthoredCommand, Command, Rejection, Reply};
 use strowger_core::state::decode_row;
+use strowger_core::state::engine::store::secret_key;
 
 use crate::harness::{World, refusal, site, tenant};
 use crate::rows::Copy;
@@ -309,4 +310,26 @@ fn tokens_and_the_audit_log_outlast_a_wrong_date() {
     assert_eq!(trail(&world).len(), 1);
     world.advance(DAY_MS);
     assert!(world.state(|state| state.tokens.is_empty()));
+}
+
+#[test]
+fn revoking_an_ami_token_deletes_its_secret() {
+    let (mut world, spec) = (World::new(), spec(Role::Supervisor, "crm"));
+    let key = secret_key(&tenant(), &spec.ami_secret_name());
+    let options = TokenOptions {
+        ami_secret: Some(vec![1]),
+        auto_answer: false,
+    };
+    let command = Command::TokenCreate {
+        spec,
+        lasts_ms: None,
+        options,
+    };
+    assert_eq!(command.feature_level(), 3);
+    let Reply::Token { token, .. } = world.propose(command) else {
+        panic!("no token")
+    };
+    assert_eq!(world.copy.rows.get(Table::Secret, &key), Some(vec![1]));
+    world.propose(Command::TokenRevoke { token });
+    assert_eq!(world.copy.rows.get(Table::Secret, &key), None);
 }

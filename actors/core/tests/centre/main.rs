@@ -84,6 +84,7 @@ mod loans;
 mod log;
 mod look_up;
 mod mailbox;
+mod membership;
 mod menu;
 mod merge;
 mod moderator;

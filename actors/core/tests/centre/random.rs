@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use strowger_core::acd::agent::AgentActivity;
+use strowger_core::acd::membership::MembershipChange;
 use strowger_core::acd::monitoring::MonitorMode;
 use strowger_core::call::Cause;
 use strowger_core::call::reconcile::LegPhase;
@@ -203,7 +204,7 @@ fn step() -> impl Strategy<Value = Step> {
         1 => any::<u8>().prop_map(|call| Step::Hangup { call }),
         3 => any::<u8>().prop_map(|call| Step::Key { call }),
         1 => any::<u8>().prop_map(|callback| Step::Withdraw { callback }),
-        5 => (0..5u8, 0..6u8).prop_map(|(agent, what)| Step::Agent { agent, what }),
+        7 => (0..5u8, prop_oneof![5 => 0..6u8, 2 => 6..16u8]).prop_map(|(agent, what)| Step::Agent { agent, what }),
         3 => (1..=8u8, 0..2u8, prop_oneof![Just(0u32), Just(60), Just(600)])
             .prop_map(|(extension, name, expires_s)| Step::Register { extension, name, expires_s }),
         2 => (1..=8u8, 0..2u8, phone)
@@ -719,7 +720,18 @@ fn agent_action(name: &str, what: u8) -> Action {
             reason: "lunch".to_string(),
         },
         4 => Action::Ready { agent },
-        _ => elsewhere("1005"),
+        5 => elsewhere("1005"),
+        _ => {
+            let queue = QueueName::from(["support", "sales"][usize::from(what % 2)]);
+            let change = match what / 2 {
+                3 => MembershipChange::Join(queue, Box::default()),
+                4 => MembershipChange::Leave(queue),
+                5 => MembershipChange::Pause(Some(queue), "lunch".into()),
+                6 => MembershipChange::Unpause(Some(queue)),
+                _ => MembershipChange::Penalty(Some(queue), 1),
+            };
+            Action::Membership(agent, change)
+        }
     }
 }
 

@@ -777,6 +777,7 @@ fn freed_by(command: &Command) -> Option<AgentId> {
         Action::Ready { agent }
         | Action::EndWrapUp { agent }
         | Action::SignIn { agent, .. }
+        | Action::Membership(agent, _)
         | Action::SignOut { agent } => Some(agent.clone()),
         Action::Outcome { agent, .. } => agent.clone(),
         _ => None,

@@ -209,6 +209,12 @@ impl Before {
                 // The row no longer says whether the caller waited for this agent.
                 continue;
             }
+            let penalty = |agent: &Key| {
+                state.agents[agent]
+                    .memberships
+                    .get(one.who.queue)
+                    .map_or(0, |member| member.penalty)
+            };
             let mine = self.turn(state, spec.strategy, &one.agent);
             for other in &then_free {
                 let Some(mine) = mine.filter(|_| **other != one.agent) else {
@@ -216,7 +222,8 @@ impl Before {
                 };
                 let theirs = self.turn(state, spec.strategy, other);
                 assert!(
-                    theirs.is_none_or(|theirs| (mine, &one.agent) < (theirs, other))
+                    theirs.is_none_or(|theirs| (penalty(&one.agent), mine, &one.agent)
+                        < (penalty(other), theirs, other))
                         || !may_serve(state, other, &one.who),
                     "{} was offered to {} before {} by {:?}",
                     one.who.id,
@@ -519,7 +526,16 @@ fn may_serve(state: &State, agent: &Key, who: &Wants<'_>) -> bool {
     };
     let is_member = |id: &AgentId, one: &AgentSpec| {
         let row = state.agents.get(&(who.tenant.clone(), id.clone()));
-        serves(site, who, spec, one) || row.is_some_and(|row| row.loans.contains_key(who.queue))
+        let is_lent = row.is_some_and(|row| row.loans.contains_key(who.queue));
+        let is_active = |queue: &QueueName| {
+            row.is_none_or(|row| !row.has_left(queue) && row.queue_pause(queue).is_none())
+        };
+        let is_admitted = || {
+            let mut active = one.clone();
+            active.queues.retain(is_active);
+            spec.admits_agent(who.queue, &active, usize::MAX)
+        };
+        is_active(who.queue) && (is_lent || serves(site, who, spec, one) && is_admitted())
     };
     let skill_counts = *who.skill != SkillRule::Anyone
         && who.step == 0

@@ -109,7 +109,7 @@ impl Client {
         client
     }
 
-    /// Sends `Action Name=value …`.
+    /// Sends `Action Name=value …`. On a plain socket, a tab in a value stands for a space.
     pub fn send(&mut self, action: &str) {
         let headers = action
             .split(' ')
@@ -119,7 +119,7 @@ impl Client {
                 serde_json::to_string(&headers.collect::<BTreeMap<_, _>>()).expect("strings")
             }
             None => headers
-                .map(|(name, value)| [name, ": ", value, "\r\n"].concat())
+                .map(|(name, value)| [name, ": ", value, "\r\n"].concat().replace('\t', " "))
                 .collect(),
         };
         self.output
