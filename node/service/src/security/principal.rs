@@ -284,7 +284,9 @@ impl NodeContext {
         let mut operations = permissions::for_request(method, path);
         let first = operations.next();
         let mut all = first.into_iter().chain(operations);
-        if bearer.role != Role::Admin && !all.any(|one| one.permits(bearer.role, &bearer.scope)) {
+        let is_granted = bearer.role == Role::Admin
+            || path == ops::call_answer::OPERATION.path && self.may_auto_answer(bearer);
+        if !is_granted && !all.any(|one| one.permits(bearer.role, &bearer.scope)) {
             let what = first.map_or(path, |one| one.name);
             return Err(self.forbid(bearer, &format!("may not use `{what}`")));
         }
