@@ -722,6 +722,7 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
     context.spawn_job("erasure-wipe", strowger_gdpr::wipe::run);
     context.spawn_job("webhooks", webhooks::run);
     context.spawn_job("crm-writes", connector::write_back::run);
+    context.spawn_job("case-actions", strowger_crm::case_actions::run);
 }
 
 fn start_reporting_feed(context: &Arc<NodeContext>, config: &NodeConfig) {

@@ -451,6 +451,9 @@ shapes! {
     /// A note on a case.
     CASE_NOTE: ["AT" "at", "BY" "by", "NOTE" "text"],
         csv ["at" "by" "text"];
+    /// A run of a case action.
+    CASE_ACTION: ["AT" "at", "ACTION" "action", "STATE" "state", "DETAIL" "detail", "JOB" "job"],
+        csv ["at" "action" "state" "detail" "job"];
     /// A kind of case.
     CASE_KIND: ["TYPE" "name", "TITLE" "title", "DUE" "due", "OWNER" "owner", "STEPS" "steps",
         "FIELDS" "fields"],

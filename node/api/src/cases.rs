@@ -54,6 +54,9 @@ pub struct Case {
     pub fields: BTreeMap<String, String>,
     /// Notes, oldest first. Not included in lists.
     pub notes: Vec<CaseNote>,
+    /// The latest 100 runs of its actions, oldest first. Not included in lists.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub actions: Vec<CaseActionRun>,
     /// When it was first opened.
     pub opened_at: String,
     /// When it was last changed.
@@ -78,6 +81,22 @@ pub struct CaseNote {
     pub by: Option<String>,
     /// The note.
     pub text: String,
+}
+
+/// A run of a case action.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct CaseActionRun {
+    /// The action's name.
+    pub action: String,
+    /// When it was triggered.
+    pub at: String,
+    /// `done`, `skipped`, or the state of its job.
+    pub state: String,
+    /// The error, the reason for skipping, or the id of the message or task.
+    pub detail: Option<String>,
+    /// The id of its unfinished job, for a retry.
+    pub job: Option<String>,
 }
 
 /// A page of cases.
@@ -127,6 +146,9 @@ pub struct CaseRequest {
     pub call: Option<String>,
     /// Expected version, for optimistic locking; not checked if omitted.
     pub version: Option<u64>,
+    /// Creates the case without running its opening actions, as an import does. Ignored for agents and in updates.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skip_actions: Option<bool>,
 }
 
 /// A case type.

@@ -8,7 +8,7 @@ use utoipa::{IntoParams, ToSchema};
 pub struct Job {
     /// `KIND/TARGET/ITEM`.
     pub id: String,
-    /// `webhook`, `crm`, `voicemail`, `fax`, `report`, `transcription`, `archive` or `message`.
+    /// `webhook`, `crm`, `voicemail`, `fax`, `report`, `transcription`, `archive`, `message` or `case`.
     pub kind: String,
     /// The webhook, CRM, report, endpoint, node or account, or `mail`.
     pub target: String,

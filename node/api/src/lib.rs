@@ -94,7 +94,8 @@ pub use self::campaign_results::{
     AnswerCount, CampaignResults, PercentEstimate, TaskConversion, TaskResponse, VariantResult,
 };
 pub use self::cases::{
-    Case, CaseCount, CaseCounts, CaseDay, CaseKind, CaseNote, CasePage, CaseRequest, CaseStep,
+    Case, CaseActionRun, CaseCount, CaseCounts, CaseDay, CaseKind, CaseNote, CasePage, CaseRequest,
+    CaseStep,
 };
 pub use self::clock::{ClusterClock, DateConfirmation};
 pub use self::columns::{customer_column, split_values};

@@ -75,3 +75,6 @@ pub const SORT_COMMIT_DEADLINE: Duration = Duration::from_secs(10);
 
 /// Customers looked at before it is noted how far sorting has come, even if nothing has changed.
 pub const SORT_NOTED: u64 = 20_000;
+
+/// Simultaneous case actions per webhook or lookup. It leaves most of a lookup's `at_once` to callers.
+pub const CASE_ACTION_CONCURRENCY: usize = 2;

@@ -9,8 +9,10 @@ use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
 use rustls_pki_types::CertificateDer;
 use sha2::Sha256;
+use strowger_core::site::WebhookSpec;
+use strowger_platform::egress::signing_key;
 use strowger_platform::failure::{Failure, Scope};
-use strowger_platform::http_client::{Client, Credential, Destinations};
+use strowger_platform::http_client::{Client, Credential, Destinations, parse_ca_certificates};
 
 use crate::limits;
 
@@ -46,6 +48,17 @@ impl WebhookClient {
         }
     }
 
+    /// The client of a `[[webhook]]`.
+    ///
+    /// # Errors
+    /// Its secret is missing, or its CA certificates are invalid.
+    pub fn from_spec(spec: &WebhookSpec, secret: Option<&str>) -> Result<Self, String> {
+        let key = secret.and_then(signing_key);
+        let key = key.ok_or("secret missing; reapply the site file with its secret files")?;
+        let authorities = parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default())?;
+        Ok(Self::new(&spec.url, key, spec.inside, &authorities))
+    }
+
     /// Authenticates with the site's `[[credential]]`, if any.
     pub fn with_credential(mut self, credential: Credential) -> Self {
         self.client.authenticate(credential);
@@ -57,6 +70,14 @@ impl WebhookClient {
     /// # Errors
     /// Any response but 2xx, or none.
     pub fn send(&self, message: &WebhookMessage) -> Result<(), Failure> {
+        self.request(message).map(drop)
+    }
+
+    /// The same, and returns the response body, up to [`limits::WEBHOOK_ANSWER_BYTES`].
+    ///
+    /// # Errors
+    /// Any response but 2xx, or none.
+    pub fn request(&self, message: &WebhookMessage) -> Result<Vec<u8>, Failure> {
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
         let seconds = now.map_or(0, |since| since.as_secs()).to_string();
         let signature = signature(&self.key, &message.id, &seconds, &message.body);
@@ -79,7 +100,7 @@ impl WebhookClient {
             .take(limits::WEBHOOK_ANSWER_BYTES)
             .read_to_end(&mut body);
         if answer.status().is_success() {
-            return Ok(());
+            return Ok(body);
         }
         let mut failure = Failure::from_http(&answer, &String::from_utf8_lossy(&body));
         match answer.status().as_u16() {
@@ -105,7 +126,7 @@ fn signature(key: &[u8], id: &str, seconds: &str, body: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use strowger_platform::egress::{is_internal, signing_key};
+    use strowger_platform::egress::is_internal;
 
     #[test]
     fn messages_are_signed_as_the_specification_says() {

@@ -46,6 +46,16 @@ impl Attempt {
         Ok(())
     }
 
+    /// Commits the job's result with a command that is safe to repeat. It retries through a loss of quorum.
+    pub async fn complete(&self, command: &Command) -> Reply {
+        loop {
+            if let Some(reply) = propose(&self.context, command).await {
+                return reply;
+            }
+            sleep(limits::CLUSTER_RETRY).await;
+        }
+    }
+
     pub(crate) fn new(context: &Arc<NodeContext>, spec: &Arc<Spec>, job: Job) -> Self {
         Self {
             context: Arc::clone(context),

@@ -157,16 +157,33 @@ impl Lookups {
         }
     }
 
-    /// Asks about a key now, whatever was answered before. `None` if the site has no such look-up.
-    pub async fn test(&self, tenant: &TenantId, name: &str, key: &str) -> Option<api::LookupTest> {
-        let look_up = self.look_up(&(tenant.clone(), LookUpName::from(name)))?;
-        let begun = Instant::now();
+    /// Queries a key, bypassing the cache and an open breaker.
+    ///
+    /// # Errors
+    /// The lookup is not configured, or its server did not answer.
+    pub async fn query_uncached(
+        &self,
+        tenant: &TenantId,
+        name: &str,
+        key: &str,
+    ) -> Result<LookupResult, String> {
+        let look_up = self
+            .look_up(&(tenant.clone(), LookUpName::from(name)))
+            .ok_or(GONE)?;
         let (asked, wanted) = (Arc::clone(&look_up), key.to_owned());
-        let until = begun + limits::LOOK_UP_TEST;
+        let until = Instant::now() + limits::LOOK_UP_TEST;
         let asking = async move { asked.query(&wanted, until).await };
         let answer = self.runtime.spawn(asking).await;
         let answer = answer.unwrap_or_else(|why| Err(why.to_string()));
         self.tell_refusals(&LookUpName::from(name), &look_up, &answer);
+        answer
+    }
+
+    /// Asks about a key now, whatever was answered before. `None` if the site has no such look-up.
+    pub async fn test(&self, tenant: &TenantId, name: &str, key: &str) -> Option<api::LookupTest> {
+        self.look_up(&(tenant.clone(), LookUpName::from(name)))?;
+        let begun = Instant::now();
+        let answer = self.query_uncached(tenant, name, key).await;
         let (outcome, fields, why) = match answer {
             Ok(LookupResult::Found(fields)) => ("found", fields, None),
             Ok(LookupResult::Unknown) => ("unknown", BTreeMap::new(), None),

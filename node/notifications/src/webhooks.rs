@@ -21,9 +21,7 @@ use strowger_delivery::http_post::{WebhookClient, WebhookMessage};
 use strowger_jobs::{
     Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
 };
-use strowger_platform::egress::signing_key;
 use strowger_platform::fault::code;
-use strowger_platform::http_client::parse_ca_certificates;
 use strowger_platform::masking::Mask;
 use strowger_service::call::cdr_search;
 use strowger_service::security::access_scope::{AccessScope, EventScopeFilter, event_id};
@@ -68,13 +66,9 @@ fn hooks(context: &NodeContext) -> Vec<Hook> {
 
 impl Hook {
     fn client(&self, context: &NodeContext) -> Result<WebhookClient, String> {
-        let key = self.secret.as_deref().and_then(signing_key);
-        let key = key.ok_or("secret missing; reapply the site file with its secret files")?;
-        let authorities =
-            parse_ca_certificates(self.spec.authorities.as_deref().unwrap_or_default())?;
         let credential = context.credential(&self.tenant, format!("webhook:{}", self.name));
         Ok(
-            WebhookClient::new(&self.spec.url, key, self.spec.inside, &authorities)
+            WebhookClient::from_spec(&self.spec, self.secret.as_deref())?
                 .with_credential(credential),
         )
     }

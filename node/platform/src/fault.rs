@@ -321,6 +321,12 @@ pub mod code {
     pub const QUERY_UNAVAILABLE: &str = "SW1157";
     /// A company's own system does not take the calls that are written to it.
     pub const CALLS_UNWRITTEN: &str = "SW0665";
+    /// Case actions are waiting for a webhook or lookup.
+    pub const CASE_ACTIONS_WAITING: &str = "SW1288";
+    /// Case actions would trigger each other for ever.
+    pub const CASE_ACTION_LOOP: &str = "SW1289";
+    /// A site change edits a script version that a campaign pins.
+    pub const SCRIPT_PINNED: &str = "SW1290";
     /// Another program does not take the events that are sent to it.
     pub const WEBHOOK_DOWN: &str = "SW0672";
     /// Jobs wait for a target that has left the site.

@@ -251,7 +251,11 @@ impl Mask {
         if self.hides_names() {
             let notes = case.notes.iter_mut().map(|note| &mut note.text);
             let texts = case.fields.values_mut().chain(notes).chain(&mut case.name);
-            for text in texts.chain([&mut case.subject]) {
+            let details = case
+                .actions
+                .iter_mut()
+                .filter_map(|run| run.detail.as_mut());
+            for text in texts.chain(details).chain([&mut case.subject]) {
                 HIDDEN.clone_into(text);
             }
         }

@@ -123,6 +123,16 @@ pub(super) const CASE: &[CaseKey] = &[
         "queue priority added to the tier weight for callers with an open case",
         |kind| &mut kind.priority,
     ).since(1),
+    CaseKey::custom(
+        "actions",
+        "[{name = \"escalate\", on = \"overdue\", assign = \"queue:main\"}]",
+        "[actions](../supervisors/case-actions.md) on a state change or missed deadline; see below",
+        |reading, kind, part| {
+            kind.actions = reading.actions_of_case(part)?;
+            Ok(())
+        },
+    ).since(3)
+    .display_with(|kind| words::list(kind.actions.iter().map(super::case_actions::summary))),
 ];
 
 /// The keys of a step.
@@ -152,7 +162,7 @@ fn step_words(step: &CaseStep) -> String {
     }
 }
 
-fn term(text: &Located<String>) -> Result<SlaDuration, OperatorError> {
+pub(super) fn term(text: &Located<String>) -> Result<SlaDuration, OperatorError> {
     SlaDuration::parse(&text.value).ok_or_else(|| {
         let days = core_limits::CASE_TERM_MS / core_limits::DAY_MS;
         let wanted = format!("a duration of up to {days} days");
@@ -260,7 +270,10 @@ impl SiteReader<'_> {
     }
 
     /// The owner that a text names. Whether the site has it is checked after everything was read.
-    fn owner_of_case(&mut self, text: Located<String>) -> Result<Option<CaseOwner>, OperatorError> {
+    pub(super) fn owner_of_case(
+        &mut self,
+        text: Located<String>,
+    ) -> Result<Option<CaseOwner>, OperatorError> {
         if text.value == TAKER {
             return Ok(None);
         }

@@ -36,6 +36,8 @@ pub(super) struct NameRefs {
     pub(super) links: Vec<Located<String>>,
     /// Owners that kinds of case name, each with its place.
     pub(super) owners: Vec<(CaseOwner, String)>,
+    /// The actions of case types.
+    pub(super) case_actions: Vec<(strowger_core::ids::KindName, Located<String>)>,
     /// Campaigns that kinds of case name.
     pub(super) campaigns: Vec<Located<String>>,
 }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_api::{SiteReport, SiteTopic};
+use strowger_core::crm::case::CaseEffect;
 use strowger_core::ids::{
     ClientName, Extension, FlowName, GroupName, HoursName, LookUpName, MenuName, QueueName,
     ReportName, TrunkName, WebhookName,
@@ -95,6 +96,9 @@ fn sent_report((name, spec): (&ReportName, &ReportSpec)) -> String {
 
 fn webhook((name, spec): (&WebhookName, &WebhookSpec)) -> String {
     let (events, url) = (spec.events.join(", "), &spec.url);
+    if events.is_empty() {
+        return format!("{name}: sends only case actions to {url}");
+    }
     format!("{name}: sends {events} to {url}")
 }
 
@@ -645,7 +649,13 @@ fn unused_look_ups(site: &Site) -> Vec<String> {
     let cards = site.crms.values().filter_map(|crm| crm.card.as_ref());
     let secrets = site.workplace.secrets.values();
     let secrets = secrets.filter_map(|spec| Some(&spec.check.look_up.as_ref()?.look_up));
-    let used: BTreeSet<&LookUpName> = used.chain(cards).chain(secrets).collect();
+    let actions = site
+        .case_actions()
+        .filter_map(|action| match &action.effect {
+            CaseEffect::Lookup(name) => Some(name),
+            _ => None,
+        });
+    let used: BTreeSet<&LookUpName> = used.chain(cards).chain(secrets).chain(actions).collect();
     let unused = site.look_ups.keys().filter(|name| !used.contains(name));
     let unused = unused.map(|name| format!("lookup {name} is unused"));
     unused.collect()

@@ -495,6 +495,7 @@ pub(super) fn read_site(
         reading.check_email_rules(),
         reading.check_case_owners(),
         reading.check_case_campaigns(),
+        reading.check_case_actions(),
     ];
     let names = names.into_iter().chain(more).chain([
         reading.check_scripts(),

@@ -504,6 +504,8 @@ fn customers(into: &mut Reference) {
         &[cases::CASE],
         &CaseSpec::default(),
     );
+    into.push_str("\nEach entry in `actions`:\n");
+    table(into, &[super::case_actions::ACTION], &Default::default());
     section(
         into,
         "[[value]]",

@@ -35,7 +35,7 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
     WebhookKey::texts(
         "events",
         "[\"call.ended\", \"callback.*\"]",
-        "event types to send, as shown by `strowger events`; `call.*` matches all call events",
+        "event types to send, as shown by `strowger events`; `call.*` matches all call events. Empty if only case actions use the webhook",
         |_, hook, texts| {
             for text in texts {
                 check_kind(&text)?;

@@ -76,6 +76,19 @@ pub(super) const GUIDE: &[GuideKey] = &[
     .since(1)
     .required()
     .display_with(|guide| words::list(guide.steps.iter().map(step_words))),
+    GuideKey::manual(
+        "version",
+        "2",
+        "version of these steps; `script = \"NAME@VERSION\"` pins it",
+    )
+    .since(3),
+    GuideKey::manual(
+        "previous",
+        "[{version = 1, steps = [{id = \"hello\", say = \"Hello\"}]}]",
+        "earlier versions that are still pinned, each with `version` and `steps`",
+    )
+    .since(3)
+    .requires("version"),
 ];
 
 /// A step as the list of changes shows it. What the agent says there may be long.
@@ -303,15 +316,19 @@ impl SiteReader<'_> {
         let mut guide = AgentScriptSpec::default();
         fill(&[GUIDE], self, &mut part, &mut guide)?;
         let name = read_name(&mut part, "name")?;
+        let versions = self.script_versions(&mut part, &name.value, &guide)?;
         if let Some(client) = part.text("client")? {
-            self.script_owners.push((name.value.clone(), client));
+            for own in versions.iter().map(|(own, _)| own).chain([&name.value]) {
+                self.script_owners.push((own.clone(), client.clone()));
+            }
         }
         let guides = &mut self.read.site.workplace.guides;
+        guides.extend(versions);
         let known = guides.insert(name.value.clone(), guide);
         known.map_or(Ok(()), |_| Err(duplicate("script", &name)))
     }
 
-    fn guide_steps(
+    pub(super) fn guide_steps(
         &mut self,
         part: &mut Part<'_, '_>,
     ) -> Result<Vec<AgentScriptStep>, OperatorError> {

@@ -52,6 +52,9 @@ pub struct MetaRow {
     /// Outbound work that is held since a restore.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub restore_hold: RestoreHold,
+    /// The time of the last restore. The old cluster may have acted on earlier case deadlines.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub restored_at: Option<TimeMs>,
     /// The clients at or near their storage quota, with the percentage used.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub storage_alerts: BTreeMap<ClientName, u64>,

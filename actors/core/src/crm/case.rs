@@ -4,6 +4,7 @@
 //! Four kinds are built in; the site may change them, and add others. Cases are rows like records, read by key and by
 //! bounded scan: see [`CaseList`] for the lists in which they stand.
 
+pub mod action;
 mod count;
 mod index;
 mod term;
@@ -15,6 +16,7 @@ use std::sync::LazyLock;
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
+pub use self::action::{ActionResult, ActionRun, CaseAction, CaseEffect, CaseTrigger};
 pub use self::count::{CaseCount, CountBy, DayCount, count_cases};
 pub use self::index::{
     CaseList, CaseMatches, CaseSearch, PLACE_BYTES, case_key, cases_of_call, find_cases, read_case,
@@ -141,6 +143,9 @@ pub struct CaseSpec {
     /// Score that a caller with an open one has in queues, beside that of the tier.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub priority: i64,
+    /// Its actions, in the order in which they start.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub actions: Vec<CaseAction>,
 }
 
 impl CaseSpec {
@@ -285,6 +290,9 @@ pub struct Case {
     /// The writer of this version.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub written_by: WrittenBy,
+    /// The latest runs of its actions, oldest first.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub actions: Vec<ActionRun>,
 }
 
 impl Case {
@@ -388,6 +396,9 @@ pub struct NewCase {
     /// The agent who takes it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub agent: Option<AgentId>,
+    /// Opening it triggers no actions, as in an import.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub skip_actions: bool,
 }
 
 impl NewCase {
@@ -406,6 +417,7 @@ impl NewCase {
             note: String::new(),
             call: None,
             agent: None,
+            skip_actions: false,
         }
     }
 }

@@ -29,6 +29,8 @@ pub enum WrittenBy {
     Import(String),
     /// A company's own system that was asked who calls.
     Crm(CrmName),
+    /// A case action, by its name.
+    Action(String),
 }
 
 impl WrittenBy {
@@ -39,6 +41,7 @@ impl WrittenBy {
             Self::Token(name) => Some(name.clone()),
             Self::Import(id) => Some(format!("import {id}")),
             Self::Crm(name) => Some(format!("crm {name}")),
+            Self::Action(name) => Some(format!("action {name}")),
         }
     }
 }

@@ -45,6 +45,10 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("BotReport.error", 3),
     ("CallArrived.received_at", 3),
     ("CallbackRow.refunds", 3),
+    ("Case.actions", 3),
+    ("CaseSpec.actions", 3),
+    ("NewCase.skip_actions", 3),
+    ("MetaRow.restored_at", 3),
     ("CampaignRow.hold", 3),
     ("CampaignRow.credit", 3),
     ("CampaignRow.cap_release", 3),
@@ -314,6 +318,12 @@ variants! {
     crate::conversation::sms::Reassembly as Reassembly { 2: Duplicate Pending Finished; }
     crate::conversation::sms::SmsChange as SmsChange { 2: Part Finished Stop; 3: Start Accepted; }
     crate::crm::case::CaseChange as CaseChange { 1: Open Edit; }
+    crate::crm::case::ActionResult as ActionResult { 3: Done Skipped; }
+    crate::crm::case::CaseEffect as CaseEffect { 3: Assign Step State Message Task Lookup Webhook; }
+    crate::crm::case::CaseTrigger as CaseTrigger {
+        3: Opened Step Assigned Waiting Resumed Closed Reopened Reminder StepLate Overdue Booked
+           Cancelled AppointmentReminder Attended NoShow;
+    }
     crate::crm::case::CaseOwner as CaseOwner { 1: Agent Team Queue; }
     crate::crm::case::CaseState as CaseState { 1: Open Waiting Closed; }
     crate::crm::case::CaseStepTarget as StepTo { 1: Next Named; }
@@ -322,7 +332,7 @@ variants! {
         1: Text Number Money Date Yes Choice Phone Email Link;
     }
     crate::crm::history::VersionContent as Versioned { 1: Customer Record Case; }
-    crate::crm::history::WrittenBy as WrittenBy { 1: Exchange Token Import Crm; }
+    crate::crm::history::WrittenBy as WrittenBy { 1: Exchange Token Import Crm; 3: Action; }
     crate::crm::interaction::Channel as Channel { 1: Call Message Callback Campaign; 2: Digital; }
     crate::crm::interaction::Direction as Direction { 1: In Out; }
     crate::crm::journal::ImportedChange as ImportedChange { 3: Customer Record Contact Dnc; }
@@ -377,7 +387,7 @@ variants! {
     crate::operations::event::Value as Value { 1: Text Number Absent; }
     crate::operations::job::JobChange as JobChange { 3: Record Done Retry Discard; }
     crate::operations::job::JobKind as JobKind {
-        3: Webhook Crm Voicemail Fax Report Transcription Archive Message;
+        3: Webhook Crm Voicemail Fax Report Transcription Archive Message Case;
     }
     crate::operations::job::JobState as JobState {
         3: Pending Retrying Running Failed Unknown Discarded;
@@ -519,7 +529,7 @@ variants! {
     crate::state::command::CrmChange as CrmChange {
         1: Put Delete Import Attach Copy Card Written PutRecord DeleteRecord Case DeleteCase EndTalk
            Sort Task Erase EraseOn Draft CallFor Meet Merge Lead FaqOpened Confirm;
-        3: ImportWithDnc UndoImport;
+        3: ImportWithDnc UndoImport CaseJob;
     }
     crate::state::command::LegAction as LegAction { 2: Answer Hold Resume Hangup; }
     crate::state::command::VoicemailChange as MessageChange { 1: Remove Heard PassOn Mailed; 3: Keep; }

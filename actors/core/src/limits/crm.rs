@@ -47,6 +47,12 @@ pub const CASE_TERM_MS: u64 = 400 * DAY_MS;
 /// Steps of a kind of case; more are refused.
 pub const CASE_STEPS: usize = 32;
 
+/// Actions of a case type. The site file is refused beyond that.
+pub const CASE_ACTIONS: usize = 64;
+
+/// Entries in a case's action log. The oldest finished one makes room.
+pub const CASE_ACTION_LOG: usize = 100;
+
 /// Bytes of the subject of a case; a longer one is refused.
 pub const CASE_SUBJECT_BYTES: usize = 256;
 

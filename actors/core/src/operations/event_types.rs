@@ -97,6 +97,7 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
     ("campaign.resumed", "the campaign was resumed", "campaign queue client"),
     ("canary.rolled_back", "an IVR canary was rolled back", "target reason"),
     ("canary.started", "an IVR canary started a run", "baseline candidate #percent"),
+    ("case.action", "an action was done, skipped or discarded, or became a dead letter", "kind state owner agent queue customer client due action result"),
     ("case.assigned", "the case has a new owner", "kind state owner agent queue customer client due from why"),
     ("case.call_back", "a promised callback is due", "kind state owner agent queue customer client due step"),
     ("case.changed", "the case was updated", "kind state owner agent queue customer client due"),

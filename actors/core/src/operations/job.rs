@@ -47,6 +47,8 @@ strowger_types::named_enum! {
         Archive = "archive",
         /// Sends a message in a channel's outbox. The message holds its state, so it has no job row.
         Message = "message",
+        /// Runs a case action. Its job row is its only source.
+        Case = "case",
     }
 }
 
@@ -103,6 +105,9 @@ impl QueueId {
                 .crms
                 .iter()
                 .any(|(own, spec)| own.as_str() == name && spec.calls.is_some()),
+            JobKind::Case => site
+                .case_actions()
+                .any(|action| action.effect.queue() == *self),
             JobKind::Report => site.reports.keys().any(|own| own.as_str() == name),
             JobKind::Transcription => site.transcription.contains_key(name),
             JobKind::Voicemail | JobKind::Fax | JobKind::Archive | JobKind::Message => true,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Site;
-use crate::crm::case::{CaseOwner, CaseSpec, built_in_kinds};
+use crate::crm::case::{Case, CaseAction, CaseEffect, CaseOwner, CaseSpec, built_in_kinds};
 use crate::ids::{AgentId, KindName};
 
 impl Site {
@@ -22,6 +22,36 @@ impl Site {
     pub fn case_title<'s>(&'s self, name: &'s KindName) -> &'s str {
         let spec = self.case_kind(name);
         spec.map_or(name.as_str(), |spec| spec.title.as_str())
+    }
+
+    /// The actions of all case types.
+    pub fn case_actions(&self) -> impl Iterator<Item = &CaseAction> {
+        self.records.cases.values().flat_map(|spec| &spec.actions)
+    }
+
+    /// True if the action would disclose the case to a client that does not own it.
+    pub fn is_foreign_action(&self, action: &CaseAction, case: &Case) -> bool {
+        let client = match &action.effect {
+            CaseEffect::Message(id) => self
+                .accounts
+                .get(id)
+                .and_then(|spec| self.client_of_queue(&spec.queue)),
+            CaseEffect::Task(name) => self
+                .campaign(name)
+                .and_then(|spec| self.client_of_campaign(spec)),
+            CaseEffect::Webhook(name) => self
+                .webhooks
+                .get(name)
+                .and_then(|spec| spec.client.as_ref()),
+            CaseEffect::Assign(CaseOwner::Queue(queue)) => self
+                .client_of_queue(queue)
+                .filter(|_| case.content.client.is_some()),
+            CaseEffect::Assign(_)
+            | CaseEffect::Step(_)
+            | CaseEffect::State(_)
+            | CaseEffect::Lookup(_) => None,
+        };
+        client.is_some() && client != case.content.client.as_ref()
     }
 
     /// True if the site has this owner.

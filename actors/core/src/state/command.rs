@@ -550,6 +550,12 @@ pub enum CrmChange {
     ImportWithDnc(Box<ImportBatch>, Vec<E164>),
     /// Starts to undo a run of an import.
     UndoImport(crate::ids::ImportRunId),
+    /// Completes the case action with this job item, and stores these fields on its case.
+    CaseJob(
+        crate::operations::job::QueueId,
+        String,
+        crate::call::data::Variables,
+    ),
     /// Says which customer a live call is with.
     Attach {
         /// The call.

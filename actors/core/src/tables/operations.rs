@@ -9,6 +9,7 @@ use crate::call::cdr::read_cdr;
 use crate::clients::storage::ClientStorageRow;
 use crate::cluster::address::{AddressRow, NodeRow};
 use crate::cluster::meta::{META_KEY, MetaRow};
+use crate::crm::case::case_key;
 use crate::encoding::decode;
 use crate::ids::{ClientName, NodeId, RecordingId, TokenId, mint};
 use crate::limits;
@@ -309,6 +310,11 @@ fn job_client(at: &Context<'_>, row: &JobRow) -> Option<ClientName> {
         .map(|id| at.call(id))
         .or_else(|_| entity.parse().map(|id| at.conversation(id)))
         .or_else(|_| entity.parse().map(recording))
+        .or_else(|_| {
+            entity
+                .parse()
+                .map(|id| (Table::Case, case_key(&at.site.tenant, id)))
+        })
         .ok()?;
     super::declaration(table).client(at, &at.rows.get(table, &key)?)
 }

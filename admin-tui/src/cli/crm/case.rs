@@ -48,7 +48,7 @@ pub enum CaseVerb {
         #[command(flatten)]
         order: ListDisplayArgs,
     },
-    /// Show a case and its notes
+    /// Show a case, with its notes and actions
     Show {
         /// Case ID (the CASE column)
         id: String,
@@ -347,24 +347,31 @@ fn open(session: &Session, asked: OpenArgs, wish: CaseRequest) -> Result<Exit, F
     )
 }
 
-/// Prints a case. People read its notes in a table below.
+/// Prints a case. In table output, its notes and actions follow as tables.
 fn one(session: &Session, mut case: Value) -> Result<Exit, Failure> {
-    let mut notes = Vec::new();
+    let mut tables = Vec::new();
     if let Some(fields) = case.as_object_mut()
         && session.output == Output::Table
     {
-        if let Some(Value::Array(written)) = fields.remove("notes") {
-            notes = written;
-        }
         fields.retain(|_, value| value.as_array().is_none_or(|all| !all.is_empty()));
+        for (name, shape) in [
+            ("notes", &shape::CASE_NOTE),
+            ("actions", &shape::CASE_ACTION),
+        ] {
+            if let Some(Value::Array(mut rows)) = fields.remove(name) {
+                session.localise(shape, &mut rows);
+                tables.push(format!(
+                    "\n{name}\n{}",
+                    render::list(session.output, shape, &rows)
+                ));
+            }
+        }
     }
     session.one(&shape::CASE, &case)?;
-    if notes.is_empty() {
-        return Ok(Exit::Done);
+    for table in tables {
+        session.print(&table)?;
     }
-    session.localise(&shape::CASE_NOTE, &mut notes);
-    let notes = render::list(session.output, &shape::CASE_NOTE, &notes);
-    session.print(&format!("\nnotes\n{notes}"))
+    Ok(Exit::Done)
 }
 
 /// Shows each case that is asked for to `take`, at most so many. Returns the place behind which there are more.

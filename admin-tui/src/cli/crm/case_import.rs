@@ -23,6 +23,9 @@ pub struct CaseImportArgs {
     /// Case type, if the file has no `kind` column
     #[arg(long, value_name = "TYPE")]
     kind: Option<String>,
+    /// Run the actions of newly opened cases, such as customer notifications
+    #[arg(long)]
+    run_actions: bool,
 }
 
 /// Opens a case for each row of a table.
@@ -39,6 +42,7 @@ pub fn run(session: &Session, args: &CaseImportArgs) -> Result<Exit, Failure> {
         for row in rows {
             let mut wish = wish(&table, row, &kinds);
             wish.kind = wish.kind.or_else(|| args.kind.clone());
+            wish.skip_actions = (!args.run_actions).then_some(true);
             let reason = if row.error.is_some() {
                 row.error.clone()
             } else if file.dry_run {

@@ -35,7 +35,7 @@ pub struct JobFilterArgs {
     /// Job or dead letter ID
     id: Option<String>,
     /// Filter by kind
-    #[arg(long, value_parser = ["webhook", "crm", "voicemail", "fax", "report", "transcription", "archive", "message"])]
+    #[arg(long, value_parser = ["webhook", "crm", "voicemail", "fax", "report", "transcription", "archive", "message", "case"])]
     kind: Option<String>,
     /// Filter by webhook, CRM, report, endpoint or account
     #[arg(long, value_name = "NAME")]

@@ -218,6 +218,8 @@ fn told(reader: &Principal, mut case: api::Case) -> api::Case {
     if reader.scope.is_client_scope() {
         case.name = None;
         case.call_back_to.clone_from(&case.number);
+        // A provider's error may quote the customer's address.
+        case.actions.iter_mut().for_each(|run| run.detail = None);
     }
     reader.mask.redact_case(case)
 }

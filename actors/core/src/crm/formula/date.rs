@@ -235,7 +235,7 @@ impl ZonedClock<'_> {
     }
 
     /// A date as explanations show it: `2026-12-24`, or `2026-12-24 15:30`.
-    pub(super) fn format_date(&self, date: Date) -> String {
+    pub(in crate::crm) fn format_date(&self, date: Date) -> String {
         let day = calendar(self.day(date));
         let day = day.map_or_else(|| String::from("a distant day"), |day| day.to_string());
         match date {

@@ -4,7 +4,7 @@
 //! Case and task follow each other: another time, owner or customer of the case changes the task, and each call for
 //! the task is noted on the case, with the time of the next one.
 
-use crate::crm::case::{Case, CaseOwner};
+use crate::crm::case::{Case, CaseEffect, CaseOwner};
 use crate::limits;
 use crate::outbound::task::{NewTask, Task, keys, tasks_by_index};
 use crate::ports::Rows;
@@ -53,7 +53,12 @@ impl State {
             } else {
                 "the case does not promise this call any more"
             };
-            self.end_tasks_of_case(rows, &after.tenant, (after.id, why));
+            let list = keys::by_case(&after.tenant, after.id);
+            for task in tasks_by_index(rows, &after.tenant, (&list, None), limits::TASKS_OF_ONE) {
+                if is_closed || !self.is_action_task(&task) {
+                    self.end_task(rows, task, why.to_owned());
+                }
+            }
         }
         if let Some(new) = new {
             // The customer may be among the opt-outs. Then the owner is told of the time all the same.
@@ -69,6 +74,15 @@ impl State {
         let list = keys::by_case(&task.tenant, case);
         let all = tasks_by_index(rows, &task.tenant, (&list, None), limits::TASKS_OF_ONE);
         let mut others = all.iter().filter(|other| other.id != task.id);
-        others.any(|other| other.state.is_open())
+        others.any(|other| other.state.is_open() && !self.is_action_task(other))
+    }
+
+    /// True if an action added the task, which then has no bearing on a promised callback.
+    pub(crate) fn is_action_task(&self, task: &Task) -> bool {
+        self.site(&task.tenant).is_some_and(|site| {
+            let effect = CaseEffect::Task(task.campaign.clone());
+            site.case_actions()
+                .any(|action| action.effect == effect && action.name == task.why)
+        })
     }
 }

@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 
 use super::cases::initial_owner;
 use crate::crm::case::{
-    Case, CaseChange, CaseEdit, CaseList, CaseOwner, CaseSearch, CaseSpec, NewCase, cases_of_call,
-    due_cases, find_cases, read_case,
+    Case, CaseChange, CaseEdit, CaseList, CaseOwner, CaseSearch, CaseSpec, CaseTrigger, NewCase,
+    cases_of_call, due_cases, find_cases, read_case,
 };
 use crate::crm::customer::read_customer;
 use crate::crm::{HistorySubject, WrittenBy};
@@ -104,6 +104,13 @@ impl State {
         for (tenant, kind) in noted.due {
             let now = self.meta.now;
             for case in due_cases(rows, &tenant, &kind, (now, limits::CASES_AT_ONCE)) {
+                if self.meta.restored_at.is_some() && case.next_date() <= self.meta.restored_at {
+                    let reason = "its deadline passed between the backup and the restore";
+                    self.batch.case_actions.withheld.insert(case.id, reason);
+                } else if self.meta.clock.is_unconfirmed() {
+                    let reason = "its deadline passed while the cluster's date was unconfirmed";
+                    self.batch.case_actions.withheld.insert(case.id, reason);
+                }
                 self.tell_dates(rows, &case);
             }
         }
@@ -221,6 +228,7 @@ impl State {
                 ("why", "the owner has left the site".into()),
             ];
             self.case_event("case.assigned", &after, fields);
+            self.fire_case_trigger(&after, CaseTrigger::Assigned);
             self.sync_case_task(rows, Some(&before), &after);
         }
         if found.next.is_some() {
@@ -247,6 +255,9 @@ impl State {
         for (kind, _) in dates.into_iter().filter(|(_, date)| has_come(*date)) {
             let step = Some(content.step.as_str()).filter(|step| !step.is_empty());
             self.case_event(kind, &after, [("step", Value::from(step))]);
+            if let Some(trigger) = kind.strip_prefix("case.").and_then(CaseTrigger::from_name) {
+                self.fire_case_trigger(&after, trigger);
+            }
         }
     }
 

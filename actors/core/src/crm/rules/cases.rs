@@ -84,8 +84,15 @@ impl State {
         tenant: &TenantId,
         change: CaseChange,
     ) -> Result<Reply, Rejection> {
+        let skips_actions = matches!(&change, CaseChange::Open(new) if new.skip_actions);
         let planned = self.plan_case(rows, tenant, change)?;
         let (id, version) = self.write_case(rows, planned, self.written_by());
+        if skips_actions {
+            self.batch
+                .case_actions
+                .queue
+                .retain(|(_, case, _)| *case != id);
+        }
         Ok(Reply::Case { id, version })
     }
 
@@ -113,6 +120,9 @@ impl State {
     pub(crate) fn remove_case(&mut self, rows: &mut dyn Rows, case: &Case) {
         let why = (case.id, "the case was deleted");
         self.end_tasks_of_case(rows, &case.tenant, why);
+        for run in case.actions.iter().filter(|run| run.result.is_none()) {
+            self.delete_job(rows, &run.queue(), &run.item());
+        }
         self.delete_versions(rows, &case.tenant, &HistorySubject::Case(case.id));
         self.replace_case(rows, Some(case), None);
         self.case_event("case.deleted", case, []);
@@ -218,6 +228,7 @@ impl State {
             updated_at: now,
             closed_at: None,
             reopened: 0,
+            actions: Vec::new(),
             calls: new.call.into_iter().collect(),
             queue: of_call.queue,
             is_proven: new.number.is_some() || of_call.is_proven,
@@ -458,6 +469,7 @@ impl State {
             self.replace_case(rows, None, Some(&after));
             self.mark_case_customer_dirty(&after);
             self.case_event("case.opened", &after, []);
+            self.fire_case_changes(None, &after);
             return after;
         };
         if before == after {
@@ -493,6 +505,7 @@ impl State {
     /// Writes an event for each thing that has changed.
     fn tell_changes(&mut self, before: &Case, after: &Case) {
         let (old, new) = (&before.content, &after.content);
+        self.fire_case_changes(Some(before), after);
         if before.is_open() != after.is_open() {
             let word = if after.is_open() {
                 "case.reopened"
@@ -621,7 +634,7 @@ impl State {
         let Some((case, last)) = task.case.zip(last) else {
             return;
         };
-        let call_back = if self.has_other_case_task(rows, task) {
+        let call_back = if self.is_action_task(task) || self.has_other_case_task(rows, task) {
             None
         } else if task.state.is_open() {
             Some(task.due).filter(|due| *due > self.meta.now)

@@ -26,6 +26,9 @@ impl State {
             CrmChange::ImportWithDnc(batch, numbers) => {
                 self.import_with_dnc(rows, tenant, *batch, numbers)
             }
+            CrmChange::CaseJob(queue, item, fields) => {
+                self.complete_case_job(rows, tenant, (&queue, &item), fields)
+            }
             CrmChange::UndoImport(run) => self.undo_import(rows, tenant, run),
             CrmChange::Attach { call, customer } => {
                 self.attach_customer(rows, tenant, call, customer)

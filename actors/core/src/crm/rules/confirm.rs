@@ -33,6 +33,7 @@ impl State {
             WrittenBy::Token(_)
             | WrittenBy::Exchange
             | WrittenBy::Import(_)
+            | WrittenBy::Action(_)
             | WrittenBy::Crm(_) => None,
         };
         let site = self.site(tenant);

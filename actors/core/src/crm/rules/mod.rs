@@ -1,8 +1,11 @@
 //! CRM: the rules that `apply` runs.
 
 pub(crate) mod call_for_case;
+pub(crate) mod case_actions;
 pub(crate) mod case_calls;
 pub(crate) mod case_dates;
+pub(crate) mod case_effects;
+pub(crate) mod case_triggers;
 pub(crate) mod cases;
 pub(crate) mod commands;
 pub(crate) mod confirm;

@@ -39,6 +39,7 @@ impl State {
             updated_at: closed_at,
             closed_at: Some(closed_at),
             reopened: 0,
+            actions: Vec::new(),
             calls: calls
                 .iter()
                 .filter(|call| call.ended_at() == closed_at)

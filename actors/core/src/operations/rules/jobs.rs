@@ -1,8 +1,10 @@
 //! Job commands: the runner's results, and operators' retries and discards.
 
 use crate::conversation::{MessageId, MessageStatus, read};
+use crate::crm::case::read_case;
 use crate::crm::keys;
 use crate::ids::InteractionId;
+use crate::operations::event::Value;
 use crate::operations::job::{
     DELETIONS_TARGET, JOB_BATCH, Job, JobChange, JobKind, JobRow, JobState, JobStatus, QueueId,
 };
@@ -22,9 +24,10 @@ impl State {
     ) -> Reply {
         let (jobs, is_retry) = match change {
             JobChange::Record(status) => {
+                // A case action without a row is done, and a late error must not queue it again.
                 if queue
                     .row(&*rows, &status.job.item)
-                    .is_some_and(|row| row.is_final())
+                    .map_or(queue.kind == JobKind::Case, |row| row.is_final())
                 {
                     return Reply::Refused(Rejection::Stale);
                 }
@@ -108,6 +111,14 @@ impl State {
                 let failed = TranscriptChange::Failed(row.status.error.clone());
                 self.change_transcript(rows, job.item.parse().ok()?, failed)
                     .ok()?;
+            }
+            JobKind::Case => {
+                let case = read_case(&*rows, self.sites.keys().next()?, job.entity.parse().ok()?)?;
+                let fields = [
+                    ("action", Value::from(job.item.split_once('.')?.1)),
+                    ("result", Value::from(row.status.state.as_str())),
+                ];
+                self.case_event("case.action", &case, fields);
             }
             JobKind::Webhook | JobKind::Report | JobKind::Archive | JobKind::Message => {}
         }

@@ -64,6 +64,7 @@ impl State {
     }
 
     fn begin_restore_hold(&mut self, at: TimeMs) {
+        self.meta.restored_at = Some(at);
         // The backup itself may have been taken during a hold.
         let RestoreHold {
             mut work,

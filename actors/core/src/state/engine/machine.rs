@@ -644,6 +644,7 @@ impl State {
         self.record_contacts(rows);
         self.advance_tasks(rows);
         self.process_pending_cases(rows);
+        self.run_case_actions(rows);
         self.continue_merges(rows);
         self.continue_undos(rows);
         self.dispatch_faxes(rows);

@@ -110,6 +110,7 @@ pub(crate) struct Batch {
     pub(crate) identified: Vec<(CallId, CustomerId)>,
     /// Cases that the command being applied has to look at.
     pub(crate) cases: PendingCaseWork,
+    pub(crate) case_actions: crate::crm::rules::case_triggers::TriggeredActions,
     /// Customers to whom something has happened, and how the numbers of their standings have changed.
     pub(crate) touched: DirtyCustomers,
     /// Waiting calls of which a deadline has passed: those of silent strangers are looked at.

@@ -331,7 +331,12 @@ impl Desk {
         let customer = customer.map(|text| reader.resolve_customer(site, &text));
         let number = non_blank(wish.number).map(|text| phone::parse(&site.numbering, &text));
         let owner = non_blank(wish.owner).map(|text| owner_named(site, &text));
+        // Below feature level 3, no type has actions and the field must stay unset.
+        let has_actions = site
+            .case_kind(&kind)
+            .is_some_and(|spec| !spec.actions.is_empty());
         Ok(NewCase {
+            skip_actions: has_actions && self.agent.is_none() && wish.skip_actions == Some(true),
             subject: non_blank(wish.subject).unwrap_or_default(),
             customer: customer.transpose()?,
             client: resolve_client(site, wish.client, None)?,

@@ -28,6 +28,7 @@ fn enums() -> Vec<(&'static str, String, &'static str)> {
         ("CallbackState", "waiting closed offered dialling resting suspended".into(), "Callback"),
         ("CampaignState", "calling paused closed later over".into(), "Campaign"),
         ("CanaryState", "running rolled_back".into(), "Canary"),
+        ("CaseActionState", JobState::ALL.map(JobState::as_str).join(" ") + " done skipped", "CaseActionRun"),
         ("CaseState", CaseState::ALL.map(CaseState::as_str).join(" "), "Case CaseWish Case*Event"),
         ("CaseStateFilter", "open waiting closed all".into(), "/v1/cases"),
         ("CdrDirection", CdrDirection::ALL.map(CdrDirection::as_str).join(" "), "Cdr.direction"),

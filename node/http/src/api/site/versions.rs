@@ -31,6 +31,7 @@ use strowger_service::site::inactive_level;
 use strowger_service::{NodeContext, tenant};
 use strowger_site as site;
 use strowger_site::diff::{self, Difference, difference};
+use strowger_site::script_versions::check_pinned_scripts;
 use strowger_site::{ParsedSite, sources, warnings};
 use strowger_speech::tts::of_site::SiteSynthesizer;
 
@@ -125,6 +126,8 @@ pub(crate) async fn submit(
     }
     keep_realm(context, &mut read.site);
     lacking.check(&read.site)?;
+    let before = context.site().unwrap_or_default();
+    check_pinned_scripts(&before, &read.site).map_err(ApiError)?;
     let named = UploadedSiteFile {
         file: &file,
         text: &read.text,

@@ -17,6 +17,7 @@ use strowger_core::time::TimeMs;
 use strowger_platform::fault::code;
 use strowger_site::record_kind::kind;
 
+use super::case_actions::action_run;
 use crate::limits;
 use crate::security::access_scope::CaseScope;
 use crate::view::operations::alarms::Finding;
@@ -33,6 +34,11 @@ pub fn case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
     });
     api::Case {
         notes: notes.collect(),
+        actions: row
+            .actions
+            .iter()
+            .map(|run| action_run(rows, run))
+            .collect(),
         ..listed_case(rows, site, row)
     }
 }
@@ -68,6 +74,7 @@ pub fn listed_case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
         calls: row.calls.iter().map(ToString::to_string).collect(),
         fields: content.fields.clone(),
         notes: Vec::new(),
+        actions: Vec::new(),
         opened_at: row.opened_at.rfc3339(),
         updated_at: row.updated_at.rfc3339(),
         closed_at: row.closed_at.map(TimeMs::rfc3339),

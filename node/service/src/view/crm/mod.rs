@@ -1,5 +1,6 @@
 //! CRM: customers, records, cases and imports.
 
+mod case_actions;
 pub(crate) mod cases;
 pub(crate) mod customers;
 pub(crate) mod erasures;

@@ -211,6 +211,7 @@ fn wish_of(change: &CaseChange) -> api::CaseRequest {
                 number: _,
                 call: _,
                 agent: _,
+                skip_actions: _,
             } = new;
             api::CaseRequest {
                 kind: Some(kind.to_string()),

@@ -18,6 +18,7 @@ pub const PAUSED: &str = "delivery is paused; ";
 pub fn alarm_code(kind: JobKind) -> &'static str {
     match kind {
         JobKind::Webhook => code::WEBHOOK_DOWN,
+        JobKind::Case => code::CASE_ACTIONS_WAITING,
         JobKind::Crm => code::CALLS_UNWRITTEN,
         JobKind::Voicemail => code::MAIL_REFUSED,
         JobKind::Fax => code::FAX_MAIL,

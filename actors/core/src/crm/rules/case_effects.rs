@@ -1,0 +1,188 @@
+//! The effects of case actions: edits, messages and campaign tasks.
+
+use crate::call::data::Variables;
+use crate::conversation::{
+    ConversationParty, Medium, MessageContent, MessageSender, OutboundMessage,
+};
+use crate::crm::WrittenBy;
+use crate::crm::case::action::{case_variables, render_case_template};
+use crate::crm::case::{
+    ActionResult, Case, CaseAction, CaseChange, CaseEdit, CaseEffect, CaseStepTarget,
+};
+use crate::ids::{AccountId, CampaignName};
+use crate::limits;
+use crate::number::E164;
+use crate::outbound::recipient::{EMAIL, NAME, TaskData, address_key};
+use crate::outbound::task::{NewTask, is_do_not_call, keys};
+use crate::ports::{Rows, Table};
+use crate::site::Site;
+use crate::state::State;
+
+const NO_ADDRESS: &str = "the customer has no address on this channel";
+const OPTED_OUT: &str = "the recipient is on the DNC list";
+
+fn skipped(reason: &str) -> ActionResult {
+    ActionResult::Skipped(reason.to_owned())
+}
+
+impl State {
+    /// `fields` come from a remote action's response. After an error, the action has had no effect.
+    pub(crate) fn apply_case_effect(
+        &mut self,
+        rows: &mut dyn Rows,
+        case: &Case,
+        action: &CaseAction,
+        fields: Variables,
+    ) -> Result<ActionResult, String> {
+        let site = self
+            .site(&case.tenant)
+            .cloned()
+            .ok_or("no site is configured")?;
+        if site.is_foreign_action(action, case) {
+            return Ok(skipped("its target belongs to another client"));
+        }
+        let mut edit = CaseEdit {
+            case: case.id,
+            ..CaseEdit::default()
+        };
+        match &action.effect {
+            CaseEffect::Message(account) => {
+                return self.send_case_message(rows, (&site, case), action, account);
+            }
+            CaseEffect::Task(campaign) => {
+                return self.add_action_task(rows, (&site, case), action, campaign);
+            }
+            CaseEffect::Step(_) | CaseEffect::State(_) if !case.is_open() => {
+                return Ok(skipped("the case is closed"));
+            }
+            CaseEffect::Step(title) if *title == case.content.step => {
+                return Ok(skipped("the case is already at that step"));
+            }
+            CaseEffect::Step(title) => edit.step = Some(CaseStepTarget::Named(title.clone())),
+            CaseEffect::State(state) => edit.state = Some(*state),
+            CaseEffect::Assign(owner) => edit.owner = Some(owner.clone()),
+            CaseEffect::Lookup(_) | CaseEffect::Webhook(_) => edit.fields = fields,
+        }
+        let planned = self
+            .plan_case(rows, &case.tenant, CaseChange::Edit(edit))
+            .map_err(|error| error.to_string())?;
+        self.write_case(rows, planned, WrittenBy::Action(action.name.clone()));
+        Ok(ActionResult::Done(String::new()))
+    }
+
+    fn send_case_message(
+        &mut self,
+        rows: &mut dyn Rows,
+        (site, case): (&Site, &Case),
+        action: &CaseAction,
+        account: &AccountId,
+    ) -> Result<ActionResult, String> {
+        let (values, is_email) = (
+            case_variables(&*rows, site, case),
+            account.medium() == Medium::Email,
+        );
+        let address = match (
+            &action.to,
+            values.get(if is_email { EMAIL } else { "number" }),
+        ) {
+            (Some(to), _) => render_case_template(to, &values)?,
+            (None, Some(own)) => own.clone(),
+            (None, None) => return Ok(skipped(NO_ADDRESS)),
+        };
+        if is_email {
+            address_key(&address).ok_or("the recipient is not an e-mail address")?;
+        } else {
+            let number = address
+                .parse::<E164>()
+                .ok()
+                .ok_or("the recipient is not an E.164 number")?;
+            let lists = [None, case.content.client.as_ref()]
+                .map(|list| keys::dnc_entry(&case.tenant, list, number));
+            if lists
+                .iter()
+                .any(|key| rows.get(Table::OptOut, key).is_some())
+            {
+                return Ok(skipped(OPTED_OUT));
+            }
+        }
+        let mut subject =
+            render_case_template(&action.subject, &values)?.replace(char::is_control, " ");
+        subject.truncate(subject.floor_char_boundary(limits::LABEL_BYTES));
+        let message = OutboundMessage {
+            account: account.clone(),
+            to: ConversationParty {
+                address: address.trim().to_lowercase(),
+                name: values
+                    .get(NAME)
+                    .filter(|_| action.to.is_none())
+                    .cloned()
+                    .unwrap_or_default(),
+                claimed: String::new(),
+            },
+            subject,
+            content: MessageContent::text(render_case_template(&action.text, &values)?),
+            sender: MessageSender::Automatic,
+            dedup: None,
+            // A message to a third party is about the customer too, and is erased with them.
+            customer: case.content.customer.clone(),
+            case: Some(case.id),
+            campaign: None,
+            queue: None,
+        };
+        let reply = self
+            .start_conversation(rows, &case.tenant, message)
+            .map_err(|error| error.to_string())?;
+        Ok(ActionResult::Done(reply.message.to_string()))
+    }
+
+    fn add_action_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        (site, case): (&Site, &Case),
+        action: &CaseAction,
+        campaign: &CampaignName,
+    ) -> Result<ActionResult, String> {
+        let content = &site
+            .campaign(campaign)
+            .ok_or("the campaign was removed")?
+            .content;
+        let mut values = case_variables(&*rows, site, case);
+        let recipient = if content.medium() == Some(Medium::Email) {
+            values.get(EMAIL).and_then(|address| address_key(address))
+        } else {
+            values
+                .get("number")
+                .and_then(|number| number.parse::<E164>().ok())
+        };
+        match recipient {
+            None => return Ok(skipped(NO_ADDRESS)),
+            Some(key) if is_do_not_call(&*rows, site, campaign, key) => {
+                return Ok(skipped(OPTED_OUT));
+            }
+            Some(_) => {}
+        }
+        let columns = content.list_columns();
+        values.retain(|name, value| columns.contains(&name.as_str()) && !value.is_empty());
+        let appointment = content
+            .remind_ms
+            .and(case.appointment())
+            .map(|one| one.start);
+        let task = NewTask {
+            campaign: campaign.clone(),
+            customer: case.content.customer.clone(),
+            number: case.content.number,
+            due: action.delay.map(|delay| self.meta.now.plus(delay.as_ms())),
+            case: Some(case.id),
+            agent: None,
+            why: action.name.clone(),
+            data: TaskData {
+                appointment,
+                values,
+            },
+        };
+        let added = self
+            .add_task(rows, &case.tenant, task)
+            .map_err(|error| error.to_string())?;
+        Ok(ActionResult::Done(added.id.to_string()))
+    }
+}

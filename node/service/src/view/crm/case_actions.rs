@@ -1,0 +1,54 @@
+//! A case's action log, with the current status of each job or message.
+
+use strowger_api as api;
+use strowger_core::conversation::{MessageId, MessageStatus, read};
+use strowger_core::crm::case::{ActionResult, ActionRun};
+use strowger_core::operations::job::{JobKind, JobState, QueueId};
+use strowger_core::ports::RowsRead;
+
+pub(super) fn action_run(rows: &dyn RowsRead, run: &ActionRun) -> api::CaseActionRun {
+    let (state, detail, job) = match &run.result {
+        Some(ActionResult::Done(made)) => {
+            undelivered(rows, made).unwrap_or_else(|| ("done", made.clone(), None))
+        }
+        Some(ActionResult::Skipped(reason)) => ("skipped", reason.clone(), None),
+        None => match run.queue().row(rows, &run.item()) {
+            Some(row) => (
+                row.status.state.as_str(),
+                row.status.error,
+                Some(format!("{}/{}", row.queue, run.item())),
+            ),
+            None => ("failed", "its job has expired".to_owned(), None),
+        },
+    };
+    api::CaseActionRun {
+        action: run.action.clone(),
+        at: run.at.rfc3339(),
+        state: state.to_owned(),
+        detail: Some(detail).filter(|detail| !detail.is_empty()),
+        job,
+    }
+}
+
+/// The state, error and job of an action's message, until it is sent.
+fn undelivered(rows: &dyn RowsRead, made: &str) -> Option<(&'static str, String, Option<String>)> {
+    let id = MessageId::parse(made)?;
+    let message = read::message(rows, id)?;
+    let state = match message.status {
+        MessageStatus::Queued if message.error.is_none() => JobState::Pending,
+        MessageStatus::Queued => JobState::Retrying,
+        MessageStatus::Sending => JobState::Running,
+        MessageStatus::Failed => JobState::Failed,
+        MessageStatus::Unknown => JobState::Unknown,
+        _ => return None,
+    };
+    let queue = QueueId::new(
+        JobKind::Message,
+        read::conversation(rows, id.conversation)?.account.as_str(),
+    );
+    Some((
+        state.as_str(),
+        message.error.unwrap_or_default(),
+        Some(format!("{queue}/{id}")),
+    ))
+}

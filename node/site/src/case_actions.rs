@@ -1,0 +1,313 @@
+//! The `actions` of a case type.
+
+mod check;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use strowger_core::conversation::Medium;
+use strowger_core::crm::case::{CaseAction, CaseEffect, CaseState, CaseTrigger};
+use strowger_core::ids::{AccountId, KindName};
+use strowger_core::limits::CASE_ACTIONS;
+use strowger_platform::fault::OperatorError;
+
+use super::keys::{SiteKey, fill, non_default_values, one_of};
+use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, value_error};
+use super::words;
+
+type ActionKey = SiteKey<CaseAction>;
+
+/// An action has exactly one of these keys.
+const EFFECTS: [&str; 8] = [
+    "assign", "step", "state", "email", "sms", "campaign", "look_up", "webhook",
+];
+/// Keys, the effects that take them, and whether those require them.
+const OPTIONS: [(&str, &[&str], bool); 5] = [
+    ("text", &["email", "sms"], true),
+    ("subject", &["email"], true),
+    ("key", &["look_up"], true),
+    ("to", &["email", "sms"], false),
+    ("store", &["look_up", "webhook"], false),
+];
+
+pub(super) const ACTION: &[ActionKey] = &[
+    ActionKey::manual(
+        "name",
+        "\"escalate\"",
+        "name in the case's action log and in jobs",
+    )
+    .since(3)
+    .required(),
+    ActionKey::text(
+        "on",
+        "\"overdue\"",
+        "the [trigger](../supervisors/case-actions.md#triggers)",
+        |_, action, text| {
+            action.on = Some(one_of(
+                &text,
+                "a case trigger",
+                &CaseTrigger::ALL,
+                CaseTrigger::as_str,
+            )?);
+            Ok(())
+        },
+    )
+    .since(3)
+    .display_with(|action| words::optional(action.on.map(CaseTrigger::as_str))),
+    ActionKey::text(
+        "after",
+        "\"check-stock\"",
+        "instead of `on`: the action whose success starts this one",
+        |_, action, text| {
+            action.after = Some(text.value);
+            Ok(())
+        },
+    )
+    .since(3)
+    .display_with(|action| words::optional(action.after.as_ref())),
+    ActionKey::custom(
+        "when",
+        "{step = \"Answer\"}",
+        "required values of fields, `step`, `state`, `owner` or `client`",
+        |_, action, part| {
+            action.when = pairs(part, "when")?;
+            Ok(())
+        },
+    )
+    .since(3),
+    ActionKey::text(
+        "assign",
+        "\"queue:main\"",
+        "reassigns the case to `agent:ID`, `team:NAME` or `queue:NAME`",
+        |reading, action, text| {
+            let error = invalid_value(&text, "allowed here", "name an agent, team or queue");
+            action.effect = CaseEffect::Assign(reading.owner_of_case(text)?.ok_or(error)?);
+            Ok(())
+        },
+    )
+    .since(3),
+    ActionKey::text(
+        "step",
+        "\"Answer\"",
+        "moves the case to this step",
+        |_, action, text| {
+            action.effect = CaseEffect::Step(text.value);
+            Ok(())
+        },
+    )
+    .since(3),
+    ActionKey::text(
+        "state",
+        "\"waiting\"",
+        "sets `open`, `waiting` or `closed`; never reopens a case",
+        |_, action, text| {
+            let state = one_of(&text, "a case state", &CaseState::ALL, CaseState::as_str)?;
+            action.effect = CaseEffect::State(state);
+            Ok(())
+        },
+    )
+    .since(3),
+    ActionKey::text(
+        "email",
+        "\"support\"",
+        "sends an e-mail through this account",
+        |_, action, text| {
+            action.effect = CaseEffect::Message(AccountId::new(Medium::Email, &text.value));
+            Ok(())
+        },
+    )
+    .since(3),
+    ActionKey::text(
+        "sms",
+        "\"main\"",
+        "sends an SMS through this account",
+        |_, action, text| {
+            action.effect = CaseEffect::Message(AccountId::new(Medium::Sms, &text.value));
+            Ok(())
+        },
+    )
+    .since(3),
+    ActionKey::text(
+        "to",
+        "\"desk@example.com\"",
+        "one e-mail address or E.164 number; defaults to the customer's",
+        |_, action, text| {
+            action.to = Some(text.value);
+            Ok(())
+        },
+    )
+    .since(3),
+    ActionKey::text(
+        "subject",
+        "\"Case {id}\"",
+        "the e-mail's subject",
+        |_, action, text| {
+            action.subject = text.value;
+            Ok(())
+        },
+    )
+    .since(3),
+    ActionKey::text(
+        "text",
+        "\"We will reply by {due}.\"",
+        "the message, with [variables](../supervisors/case-actions.md#variables)",
+        |_, action, text| {
+            action.text = text.value;
+            Ok(())
+        },
+    )
+    .since(3),
+    ActionKey::text(
+        "campaign",
+        "\"survey\"",
+        "adds a task for the customer to this campaign",
+        |reading, action, text| {
+            action.effect = CaseEffect::Task(text.value.as_str().into());
+            reading.named.campaigns.push(text);
+            Ok(())
+        },
+    )
+    .since(3),
+    ActionKey::text(
+        "delay",
+        "\"1 day\"",
+        "calendar time until that task is due",
+        |_, action, text| {
+            action.delay = Some(super::cases::term(&text)?);
+            Ok(())
+        },
+    )
+    .since(3)
+    .requires("campaign"),
+    ActionKey::text(
+        "look_up",
+        "\"orders\"",
+        "queries this lookup, bypassing its cache",
+        |_, action, text| {
+            action.effect = CaseEffect::Lookup(text.value.as_str().into());
+            Ok(())
+        },
+    )
+    .since(3)
+    .requires("store"),
+    ActionKey::text(
+        "key",
+        "\"{product}\"",
+        "the lookup's key",
+        |_, action, text| {
+            action.key = text.value;
+            Ok(())
+        },
+    )
+    .since(3),
+    ActionKey::text(
+        "webhook",
+        "\"shop\"",
+        "posts the case to this webhook",
+        |_, action, text| {
+            action.effect = CaseEffect::Webhook(text.value.as_str().into());
+            Ok(())
+        },
+    )
+    .since(3),
+    ActionKey::flag(
+        "idempotent",
+        "true",
+        "the receiver deduplicates by `webhook-id`, so a lost response is retried",
+        |action| &mut action.is_idempotent,
+    )
+    .since(3)
+    .requires("webhook"),
+    ActionKey::custom(
+        "store",
+        "{order = \"order.id\"}",
+        "case fields, each with the response field that fills it",
+        |_, action, part| {
+            action.store = pairs(part, "store")?;
+            Ok(())
+        },
+    )
+    .since(3),
+];
+
+impl SiteReader<'_> {
+    /// Reads the `actions` of a `[[case]]`. Their references are checked once the whole site is read.
+    pub(super) fn actions_of_case(
+        &mut self,
+        case: &mut Part<'_, '_>,
+    ) -> Result<Vec<CaseAction>, OperatorError> {
+        let kind = KindName::from(case.peek("name").unwrap_or_default());
+        let mut actions: Vec<CaseAction> = Vec::new();
+        for mut part in case.sections("actions")? {
+            let mut action = CaseAction::default();
+            fill(&[ACTION], self, &mut part, &mut action)?;
+            check_keys(&part)?;
+            let name = read_name(&mut part, "name")?;
+            if actions.iter().any(|known| known.name == name.value) {
+                return Err(duplicate("action", &name));
+            }
+            if actions.len() >= CASE_ACTIONS {
+                return Err(value_error(
+                    "too many actions",
+                    format!("use at most {CASE_ACTIONS}"),
+                    name.place,
+                ));
+            }
+            action.name.clone_from(&name.value);
+            self.named.case_actions.push((kind.clone(), name));
+            actions.push(action);
+        }
+        Ok(actions)
+    }
+}
+
+/// An action in a diff. Its texts may be long, so they are hashed.
+pub(super) fn summary(action: &CaseAction) -> String {
+    let (keys, hash) = (
+        non_default_values(ACTION, action).join(" "),
+        words::short_hash(&format!("{action:?}")),
+    );
+    format!("{} ({keys}) {hash}", action.name)
+}
+
+fn pairs(
+    part: &mut Part<'_, '_>,
+    key: &'static str,
+) -> Result<BTreeMap<String, String>, OperatorError> {
+    let pairs = part.named_texts(key)?.into_iter();
+    Ok(pairs.map(|(name, text)| (name.value, text.value)).collect())
+}
+
+fn check_keys(part: &Part<'_, '_>) -> Result<(), OperatorError> {
+    let has = |key: &str| part.key_location(key).is_some();
+    for (what, keys) in [
+        ("trigger", ["on", "after"].as_slice()),
+        ("effect", EFFECTS.as_slice()),
+    ] {
+        if keys.iter().filter(|key| has(key)).count() != 1 {
+            let next = format!("set one of: {}", keys.join(", "));
+            return Err(value_error(
+                format!("an action needs exactly one {what}"),
+                next,
+                part.location(),
+            ));
+        }
+    }
+    for (key, effects, is_required) in OPTIONS {
+        let is_blank = part.peek(key).is_none_or(|text| text.trim().is_empty());
+        let (what, next) = match effects.iter().find(|effect| has(effect)) {
+            None if has(key) => (
+                format!("`{key}` applies only to {}", effects.join(" and ")),
+                "remove it",
+            ),
+            Some(effect) if is_required && is_blank => (
+                format!("`{effect}` requires `{key}`"),
+                "add it to the action",
+            ),
+            None | Some(_) => continue,
+        };
+        return Err(value_error(what, next, part.location_of(key)));
+    }
+    Ok(())
+}

@@ -1,0 +1,116 @@
+//! Versions of agent scripts. Each is stored as a script named `NAME@VERSION`, so that answers record it too.
+
+use strowger_core::site::{AgentScriptSpec, CampaignSpec, Site};
+use strowger_platform::fault::{OperatorError, code};
+
+use super::keys::{NameKey, check};
+use super::read::{Part, SiteReader, value_error};
+
+const VERSION_MAX: u64 = 1_000_000;
+
+const PREVIOUS: &[NameKey] = &[
+    NameKey::manual("version", "1", "version number")
+        .since(3)
+        .required(),
+    NameKey::manual("steps", "[{id = \"hello\", say = \"Hello\"}]", "its steps")
+        .since(3)
+        .required(),
+];
+
+impl SiteReader<'_> {
+    /// The numbered versions of a `[[script]]`, including the current one, by their stored names.
+    pub(super) fn script_versions(
+        &mut self,
+        part: &mut Part<'_, '_>,
+        name: &str,
+        current: &AgentScriptSpec,
+    ) -> Result<Vec<(String, AgentScriptSpec)>, OperatorError> {
+        let number = part.number("version", 1..=VERSION_MAX)?;
+        let mut versions = Vec::from_iter(
+            number.map(|number| (format!("{name}@{}", number.value), current.clone())),
+        );
+        for mut part in part.sections("previous")? {
+            check(&[PREVIOUS], self, &mut part)?;
+            let number = part
+                .number("version", 1..=VERSION_MAX)?
+                .map_or(0, |number| number.value);
+            let own = format!("{name}@{number}");
+            if versions.iter().any(|(known, _)| *known == own) {
+                return Err(value_error(
+                    format!("script {own} already exists"),
+                    "give each version its own number",
+                    part.location(),
+                ));
+            }
+            versions.push((
+                own,
+                AgentScriptSpec {
+                    steps: self.guide_steps(&mut part)?,
+                },
+            ));
+        }
+        Ok(versions)
+    }
+}
+
+/// Compares the script versions that campaigns pin in both sites.
+///
+/// # Errors
+/// One of them has changed.
+pub fn check_pinned_scripts(before: &Site, new: &Site) -> Result<(), OperatorError> {
+    for (name, campaign) in &new.records.campaigns {
+        let Some(old) = before.campaign(name) else {
+            continue;
+        };
+        for script in pins(campaign).filter(|script| pins(old).any(|own| own == *script)) {
+            if before.workplace.guides.get(script) != new.workplace.guides.get(script) {
+                return Err(OperatorError::new(
+                    code::SCRIPT_PINNED,
+                    format!("cannot change script {script}: campaign {name} pins it"),
+                    "raise the script's `version`, and keep the old steps in `previous` or pin the new version",
+                ));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn pins(campaign: &CampaignSpec) -> impl Iterator<Item = &String> {
+    let variants = campaign
+        .content
+        .variants
+        .iter()
+        .filter_map(|variant| variant.script.as_ref());
+    campaign
+        .guide
+        .iter()
+        .chain(variants)
+        .filter(|script| script.contains('@'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn site(pin: &str, say: &str, versions: &str) -> Result<Site, OperatorError> {
+        let text = format!(
+            "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\ndomain = \"t.example\"\n\
+             [[hours]]\nname = \"h\"\nmon = \"09:00-17:00\"\n[[campaign]]\nname = \"c\"\nhours = \"h\"\nscript = \"{pin}\"\n\
+             [[script]]\nname = \"s\"\nsteps = [{{id = \"a\", say = \"{say}\"}}]\n{versions}"
+        );
+        crate::read("site.toml", &text, &Default::default()).map(|read| read.site)
+    }
+
+    #[test]
+    fn pinned_script_version_neither_changes_nor_disappears() -> Result<(), OperatorError> {
+        let first = site("s@1", "Old", "version = 1")?;
+        assert!(check_pinned_scripts(&first, &site("s@1", "New", "version = 1")?).is_err());
+        assert!(site("s@1", "New", "version = 2").is_err());
+        let both = "version = 2\nprevious = [{version = 1, steps = [{id = \"a\", say = \"Old\"}]}]";
+        let second = site("s@1", "New", both)?;
+        let say = |name: &str| second.workplace.guides[name].steps[0].say.clone();
+        assert_eq!(["s", "s@1", "s@2"].map(say), ["New", "Old", "New"]);
+        check_pinned_scripts(&first, &second)?;
+        check_pinned_scripts(&first, &site("s@2", "New", "version = 2")?)
+    }
+}
