@@ -392,6 +392,9 @@ pub struct QueueSpec {
     /// Whether agents have to choose an outcome, if the site has some.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outcome: OutcomeRule,
+    /// Customer key fields that must be set, or skipped with a reason, before wrap-up ends.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub required_fields: Vec<String>,
     /// The script that agents see during the talk, by its name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub guide: Option<String>,

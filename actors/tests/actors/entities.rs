@@ -219,6 +219,7 @@ async fn desktop_presence_follows_the_reports() {
         queues: [].into(),
         hash: [1; 32],
         client: None,
+        teams: [].into(),
         is_client_admin: false,
         extension: None,
     };

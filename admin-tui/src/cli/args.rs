@@ -287,6 +287,12 @@ pub enum Verb {
         #[command(subcommand)]
         verb: CaseVerb,
     },
+    /// Appointments at service stations
+    Appointment {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: super::crm::appointment::AppointmentVerb,
+    },
     /// FAQ entries and their view counts
     Faq {
         /// The subcommand.

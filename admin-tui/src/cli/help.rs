@@ -19,7 +19,7 @@ const GROUPS: [(&str, &str); 9] = [
     ),
     (
         "CRM and outbound",
-        "customer record import case segment campaign list task dnc",
+        "customer record import case appointment segment campaign list task dnc",
     ),
     (
         "Reporting",

@@ -170,6 +170,7 @@ fn carry_out(
         Verb::Optout { verb, client } => outbound::task::opt_out(&session()?, verb, client),
         Verb::Statement { verb } => statistics::statement::run(&session()?, &verb),
         Verb::Record { verb } => crm::record::run(&session()?, verb),
+        Verb::Appointment { verb } => crm::appointment::run(&session()?, verb),
         Verb::Case { verb } => crm::case::run(&session()?, verb),
         Verb::Faq { verb, client } => desktop::faq::run(&session()?, verb, client),
         Verb::Interaction { verb } => conversation::run(&session()?, verb),

@@ -454,6 +454,17 @@ shapes! {
     /// A run of a case action.
     CASE_ACTION: ["AT" "at", "ACTION" "action", "STATE" "state", "DETAIL" "detail", "JOB" "job"],
         csv ["at" "action" "state" "detail" "job"];
+    /// A station that takes appointments.
+    STATION: ["STATION" "name", "TITLE" "title", "TIME ZONE" "timezone", "MINUTES" "slot_minutes",
+        "CAPACITY" "capacity", "CLIENT" "client"],
+        csv ["name" "title" "timezone" "slot_minutes" "capacity" "client"];
+    /// An appointment slot.
+    SLOT: ["STATION TIME" "local_start", "BOOKED" "booked", "AVAILABLE" "available"],
+        csv ["start_at" "end_at" "local_start" "booked" "available"];
+    /// An appointment.
+    APPOINTMENT: ["STATION TIME" "local_start", "STATION" "station", "STATE" "state", "CASE" "case",
+        "CUSTOMER" "customer"],
+        csv ["case" "customer" "station" "start_at" "end_at" "local_start" "state" "remind_at" "rescheduled"];
     /// A kind of case.
     CASE_KIND: ["TYPE" "name", "TITLE" "title", "DUE" "due", "OWNER" "owner", "STEPS" "steps",
         "FIELDS" "fields"],
@@ -714,9 +725,9 @@ shapes! {
     /// A user.
     USER: ["USER" "name", "ROLE" "role", "AGENT" "agent", "QUEUES" "queues", "CLIENT" "client",
         "LOGIN" "login", "TOTP" "totp", "NUMBER" "agent_number", "PIN" "pin", "SESSIONS" "sessions",
-        "LAST LOGIN" "last_login_at", "DISABLED" "disabled", "EXTENSION" "extension"],
+        "LAST LOGIN" "last_login_at", "DISABLED" "disabled", "EXTENSION" "extension", "TEAMS" "teams"],
         csv ["name" "role" "agent" "queues" "client" "login" "totp" "agent_number" "pin" "sessions"
-            "last_login_at" "disabled" "extension"];
+            "last_login_at" "disabled" "extension" "teams"];
     /// A user's invitation.
     USER_INVITATION: ["USER" "user", "LINK" "link", "EXPIRES" "expires_at"],
         csv ["user" "link" "expires_at" "agent_number"];
@@ -729,9 +740,9 @@ shapes! {
     /// An access token.
     TOKEN: ["TOKEN" "id", "NAME" "name", "ROLE" "role", "AGENT" "agent", "QUEUES" "queues",
         "CLIENT" "client", "CREATED" "created_at", "BY" "created_by", "EXPIRES" "expires_at",
-        "EXTENSION" "extension", "AMI" "ami", "AUTO-ANSWER" "auto_answer"],
+        "EXTENSION" "extension", "AMI" "ami", "AUTO-ANSWER" "auto_answer", "TEAMS" "teams"],
         csv ["id" "name" "role" "tenant" "agent" "queues" "client" "created_at" "created_by"
-            "expires_at" "extension" "ami" "auto_answer"];
+            "expires_at" "extension" "ami" "auto_answer" "teams"];
     /// An access token that was just created.
     NEW_TOKEN: ["TOKEN" "token", "EXPIRES" "expires_at"],
         csv ["token" "id" "expires_at"];

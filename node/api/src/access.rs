@@ -13,7 +13,7 @@ pub struct Token {
     pub id: String,
     /// Name of the user or application; may be empty.
     pub name: String,
-    /// `admin`, `supervisor`, `agent`, `reader` or `user`.
+    /// `admin`, `supervisor`, `team_lead`, `agent`, `reader`, `auditor` or `user`.
     pub role: String,
     /// Tenant.
     pub tenant: String,
@@ -24,6 +24,9 @@ pub struct Token {
     pub extension: Option<String>,
     /// Queue scope; empty if unrestricted.
     pub queues: Vec<String>,
+    /// The teams of the role `team_lead`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub teams: Vec<String>,
     /// Client scope.
     #[serde(default)]
     pub client: Option<String>,
@@ -45,7 +48,7 @@ pub struct Token {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = TokenWish)]
 pub struct TokenRequest {
-    /// `admin`, `supervisor`, `agent`, `reader` or `user`.
+    /// `admin`, `supervisor`, `team_lead`, `agent`, `reader`, `auditor` or `user`.
     pub role: String,
     /// Name of the user or application.
     #[serde(default)]
@@ -59,6 +62,9 @@ pub struct TokenRequest {
     /// Limits a supervisor or reader to these queues.
     #[serde(default)]
     pub queues: Vec<String>,
+    /// The teams of the role `team_lead`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub teams: Vec<String>,
     /// Limits a supervisor or reader to this client.
     #[serde(default)]
     pub client: Option<String>,

@@ -50,6 +50,8 @@ pub struct Case {
     pub queue: Option<String>,
     /// Related calls, starting with the originating call.
     pub calls: Vec<String>,
+    /// Appointments, oldest first. Only the last can be `booked`.
+    pub appointments: Vec<super::Appointment>,
     /// Field values, by name.
     pub fields: BTreeMap<String, String>,
     /// Notes, oldest first. Not included in lists.

@@ -78,6 +78,8 @@ pub struct Desk {
     pub draft: Option<DeskDraft>,
     /// Secure DTMF captures the agent can start now.
     pub secrets: Vec<DeskSecureCapture>,
+    /// True if the site has stations that take appointments.
+    pub has_stations: bool,
     /// True while the node has no quorum: no new calls arrive and nothing can be saved.
     pub no_new_calls: bool,
 }
@@ -371,6 +373,8 @@ pub struct DeskWrapUp {
     pub ends_at: String,
     /// True if wrap-up continues until an outcome is selected.
     pub awaits_outcome: bool,
+    /// Required customer fields. Wrap-up continues until they are set with `key_field`, or skipped.
+    pub missing_fields: Vec<RequiredField>,
     /// The outcome chosen.
     pub outcome: Option<String>,
     /// The note.
@@ -506,6 +510,44 @@ pub struct CallSummary {
     pub scripts: Vec<CallScriptPath>,
     /// Secure DTMF captures in this call, with their results.
     pub secrets: Vec<SecureCaptureResult>,
+    /// Required customer fields that were left empty, by agent.
+    pub skipped_fields: Vec<SkippedFields>,
+}
+
+/// A required customer field that is still empty.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct RequiredField {
+    /// Name.
+    pub name: String,
+    /// Display name.
+    pub title: String,
+    /// The allowed values, if it is a choice.
+    pub choices: Vec<String>,
+    /// False if the call has no customer, so that it can only be skipped.
+    pub editable: bool,
+}
+
+/// Required customer fields that an agent left empty.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct SkippedFields {
+    /// The agent.
+    pub agent: String,
+    /// Field names.
+    pub fields: Vec<String>,
+    /// The agent's reason, or `none_given`.
+    pub reason: String,
+}
+
+/// A request to skip the missing required fields.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct FieldSkipRequest {
+    /// `refused`, `unknown`, `disconnected` or `not_applicable`.
+    pub reason: String,
+    /// The call; defaults to the one being wrapped up.
+    pub call: Option<String>,
 }
 
 /// A path taken through an agent script.

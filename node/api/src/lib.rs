@@ -8,6 +8,7 @@
 mod access;
 mod actors;
 mod alarms;
+mod appointments;
 mod blocklist;
 mod board;
 mod ca;
@@ -80,6 +81,10 @@ use utoipa::ToSchema;
 pub use self::access::{AdminToken, AuditEntry, NewToken, REASON_HEADER, Token, TokenRequest};
 pub use self::actors::Actor;
 pub use self::alarms::Alarm;
+pub use self::appointments::{
+    Appointment, AppointmentEdit, AppointmentPage, AppointmentSlot, NewAppointment, NewVisit,
+    Station,
+};
 pub use self::blocklist::{BlockedCaller, NewBlock};
 pub use self::board::{
     AbandonedCaller, Board, BoardAgent, BoardCall, BoardCaller, BoardChannel, BoardQueue,
@@ -116,7 +121,8 @@ pub use self::desk::{
     CallNote, CallOffer, CallScriptPath, CallSummary, Desk, DeskCall, DeskCandidate, DeskCard,
     DeskChoice, DeskClient, DeskContact, DeskDraft, DeskField, DeskHelp, DeskLead, DeskMessage,
     DeskOutcome, DeskOutcomes, DeskParty, DeskPhone, DeskProduct, DeskQueue, DeskRecord,
-    DeskScript, DeskStep, DeskToday, DeskUnanswered, DeskWrapUp, DueLead, Faq, SelectedOutcome,
+    DeskScript, DeskStep, DeskToday, DeskUnanswered, DeskWrapUp, DueLead, Faq, FieldSkipRequest,
+    RequiredField, SelectedOutcome, SkippedFields,
 };
 pub use self::desk_lists::{
     DeskConsult, DeskDestination, DeskDirectory, DeskHistory, DeskInteraction, DeskMatch,

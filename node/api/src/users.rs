@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 pub struct User {
     /// Login name.
     pub name: String,
-    /// `admin`, `supervisor`, `agent`, `reader` or `user`.
+    /// `admin`, `supervisor`, `team_lead`, `agent`, `reader`, `auditor` or `user`.
     pub role: String,
     /// The user's agent; only for the role `agent`.
     pub agent: Option<String>,
@@ -17,6 +17,9 @@ pub struct User {
     pub extension: Option<String>,
     /// Queue scope; empty if unrestricted.
     pub queues: Vec<String>,
+    /// The teams of the role `team_lead`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub teams: Vec<String>,
     /// Client scope.
     pub client: Option<String>,
     /// `invited`, `expired` (the invitation), `password` or `sso`.
@@ -43,7 +46,7 @@ pub struct User {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UserEdit {
-    /// `admin`, `supervisor`, `agent`, `reader` or `user`. A new role or scope ends the user's sessions.
+    /// `admin`, `supervisor`, `team_lead`, `agent`, `reader`, `auditor` or `user`. A new role or scope ends the user's sessions.
     pub role: Option<String>,
     /// The agent of the role `agent`.
     pub agent: Option<String>,
@@ -51,6 +54,9 @@ pub struct UserEdit {
     pub extension: Option<String>,
     /// Limits a supervisor or reader to these queues; empty for all queues.
     pub queues: Option<Vec<String>>,
+    /// The teams of the role `team_lead`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub teams: Option<Vec<String>>,
     /// Limits the user to this client; empty for no limit.
     pub client: Option<String>,
     /// Agent number for hot desking.
@@ -63,7 +69,7 @@ pub struct UserEdit {
 pub struct NewUser {
     /// Login name; case-insensitive.
     pub name: String,
-    /// `admin`, `supervisor`, `agent`, `reader` or `user`.
+    /// `admin`, `supervisor`, `team_lead`, `agent`, `reader`, `auditor` or `user`.
     pub role: String,
     /// The agent of the role `agent`; defaults to `name`.
     pub agent: Option<String>,
@@ -73,6 +79,9 @@ pub struct NewUser {
     /// Limits a supervisor or reader to these queues.
     #[serde(default)]
     pub queues: Vec<String>,
+    /// The teams of the role `team_lead`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub teams: Vec<String>,
     /// Limits a supervisor or reader to this client.
     pub client: Option<String>,
     /// Agent number for hot desking; assigned if omitted.
@@ -127,7 +136,7 @@ pub struct SessionToken {
 pub struct LoginSession {
     /// Name of the user or token.
     pub name: String,
-    /// `admin`, `supervisor`, `agent`, `reader` or `user`.
+    /// `admin`, `supervisor`, `team_lead`, `agent`, `reader`, `auditor` or `user`.
     pub role: String,
     /// The agent; only for the role `agent`.
     pub agent: Option<String>,

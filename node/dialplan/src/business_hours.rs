@@ -48,7 +48,8 @@ pub fn open_times_on(spec: &HoursSpec, date: Date) -> Vec<(TimeMs, TimeMs)> {
     }
 }
 
-fn zone(spec: &HoursSpec) -> TimeZone {
+/// The time zone of business hours.
+pub fn zone(spec: &HoursSpec) -> TimeZone {
     // The name was checked when the site was read.
     TimeZone::get(&spec.timezone).unwrap_or(TimeZone::UTC)
 }

@@ -5,3 +5,4 @@ pub mod directory;
 pub mod numbering;
 pub mod party;
 pub mod phone;
+pub mod slots;

@@ -194,6 +194,10 @@ pub mod code {
     pub const UNKNOWN_INPUT: &str = "SW1282";
     /// The exchange refused the command.
     pub const REFUSED: &str = "SW0604";
+    /// An appointment slot cannot be booked.
+    pub const SLOT_UNAVAILABLE: &str = "SW1293";
+    /// Wrap-up cannot end without required customer fields.
+    pub const FIELDS_MISSING: &str = "SW1294";
     /// No majority of nodes can be reached.
     pub const NO_QUORUM: &str = "SW0605";
     /// The outcome of a change is not known yet.

@@ -120,6 +120,7 @@ mod tests {
             queues: Default::default(),
             hash: [0; 32],
             client: None,
+            teams: [].into(),
             is_client_admin: false,
             extension: None,
         };

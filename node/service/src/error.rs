@@ -8,6 +8,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde::de::DeserializeOwned;
 use strowger_analytics::CopyError;
+use strowger_core::crm::case::appointment::AppointmentError;
 use strowger_core::outbound::list::ListError;
 use strowger_core::state::command::Rejection;
 use strowger_platform::fault::{OperatorError, code};
@@ -92,6 +93,17 @@ impl ApiError {
                 error.to_string(),
                 "see docs/integrators/call-control.md",
             ),
+            Rejection::Appointment(AppointmentError::SlotFull | AppointmentError::SlotStarted) => {
+                Self::new(
+                    code::SLOT_UNAVAILABLE,
+                    refusal.to_string(),
+                    "choose another slot",
+                )
+            }
+            Rejection::FieldsMissing(_) => {
+                let next = "fill them in, or give a skip reason (`strowger agent skip-fields`)";
+                Self::new(code::FIELDS_MISSING, refusal.to_string(), next)
+            }
             Rejection::DialHeld(_) => {
                 let next = "try again shortly; the task stays on the call list";
                 Self::new(code::REFUSED, refusal.to_string(), next)
@@ -148,9 +160,12 @@ impl ApiError {
             | code::CHAT_NOT_ENABLED => StatusCode::FORBIDDEN,
             code::NOT_FOUND | code::INVITATION_INVALID => StatusCode::NOT_FOUND,
             code::BAD_REQUEST | code::WEAK_PASSWORD => StatusCode::BAD_REQUEST,
-            code::REFUSED | code::NOBODY_DUE | code::CALLERS_WAIT | code::ERASURE_OPEN => {
-                StatusCode::CONFLICT
-            }
+            code::REFUSED
+            | code::SLOT_UNAVAILABLE
+            | code::FIELDS_MISSING
+            | code::NOBODY_DUE
+            | code::CALLERS_WAIT
+            | code::ERASURE_OPEN => StatusCode::CONFLICT,
             code::NO_QUORUM
             | code::UNAVAILABLE
             | code::REPORTING_FAILED

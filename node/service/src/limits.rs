@@ -163,6 +163,9 @@ pub const TASK_PAGES: usize = 200;
 /// Cases that are looked at to count them; with more, the period has to be shorter.
 pub const CASES_COUNTED: usize = 100_000;
 
+/// Appointments examined for one page. The cursor continues after them.
+pub const APPOINTMENTS_READ: usize = 5_000;
+
 /// Tokens and non-agent users up to which a client administrator may add more, so that one client cannot exhaust
 /// the cluster's.
 pub const CLIENT_CREDENTIALS_MAX: usize = 50;

@@ -292,6 +292,16 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "whether an `[[outcome]]` is optional (`asked`) or required (`forced`) after the call, if any are defined",
         |campaign| &mut campaign.outcome,
     ).since(1),
+    CampaignKey::texts(
+        "required_fields",
+        "[\"email\"]",
+        "customer key fields that must be set or skipped before wrap-up ends",
+        |reading, campaign, names| {
+            campaign.required_fields = reading.key_fields_named(names)?;
+            Ok(())
+        },
+    ).since(3)
+    .display_with(|campaign| words::list(&campaign.required_fields)),
     CampaignKey::seconds(
         "wrap_s",
         "30",

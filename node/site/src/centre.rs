@@ -268,6 +268,16 @@ pub(super) const QUEUE: &[QueueKey] = &[
     ).since(1)
     .display_with(|queue| words::optional(queue.survey.as_ref())),
     workplace::RULE,
+    QueueKey::texts(
+        "required_fields",
+        "[\"email\"]",
+        "customer key fields that must be set or skipped before wrap-up ends",
+        |reading, queue, names| {
+            queue.required_fields = reading.key_fields_named(names)?;
+            Ok(())
+        },
+    ).since(3)
+    .display_with(|queue| words::list(&queue.required_fields)),
     workplace::SCRIPT,
     workplace::POP,
     client::QUEUE,

@@ -371,6 +371,10 @@ fn of_customers(all: &mut Vec<String>, before: &Site, new: &Site) {
     map(all, "case type", own, others, |kind| {
         fields(&[cases::CASE], kind)
     });
+    let (own, others) = (&before.records.stations, &new.records.stations);
+    map(all, "station", own, others, |station| {
+        fields(&[super::station::STATION], station)
+    });
     of_segments(all, before, new);
     let (own, others) = (&before.records.campaigns, &new.records.campaigns);
     map(all, "campaign", own, others, |spec| {

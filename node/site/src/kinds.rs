@@ -265,6 +265,34 @@ pub(super) fn identifier(part: &mut Part<'_, '_>) -> Result<Located<String>, Ope
 }
 
 impl SiteReader<'_> {
+    /// Resolves `required_fields`. Agents can write only key fields.
+    pub(super) fn key_fields_named(
+        &self,
+        names: Vec<Located<String>>,
+    ) -> Result<Vec<String>, OperatorError> {
+        let fields = &self.read.site.records.customer_fields;
+        let mut resolved = Vec::new();
+        for name in names {
+            let known = fields.iter().map(|field| field.name.as_str());
+            check_reference("field", &name.value, &name.place, known)?;
+            if !fields
+                .iter()
+                .any(|field| field.key && field.name == name.value)
+            {
+                return Err(invalid_value(
+                    &name,
+                    "a key field",
+                    "set `key = true` in its [[field]]",
+                ));
+            }
+            if resolved.contains(&name.value) {
+                return Err(duplicate("required field", &name));
+            }
+            resolved.push(name.value);
+        }
+        Ok(resolved)
+    }
+
     /// Reads `[[field]]`, `[[kind]]` and `[[case]]`.
     pub(super) fn fields_and_kinds(
         &mut self,

@@ -86,6 +86,7 @@ mod sms;
 pub mod sound;
 pub mod sources;
 mod standing;
+mod station;
 mod stream;
 mod tables;
 mod target;

@@ -383,7 +383,7 @@ pub(super) fn read_site(
     let (copies, rates, crms) = (parts("copy")?, parts("rate")?, parts("crm")?);
     let sms = parts("sms")?;
     let (transcription, keywords) = (parts("transcription")?, parts("keyword")?);
-    let training = parts("training")?;
+    let (training, stations) = (parts("training")?, parts("station")?);
     let (emails, connectors) = (parts("email")?, parts("connector")?);
     let (credentials, turn) = (parts("credential")?, parts("turn")?);
     let (fields, kinds, cases) = (parts("field")?, parts("kind")?, parts("case")?);
@@ -430,6 +430,7 @@ pub(super) fn read_site(
     reading.fields_and_kinds(fields, kinds, cases);
     reading.read_sections("script", guides, SiteReader::agent_script);
     reading.read_sections("client", clients, SiteReader::client);
+    reading.read_sections("station", stations, SiteReader::service_station);
     reading.read_sections("rate", rates, SiteReader::rate);
     reading.read_sections("extension", extensions, SiteReader::extension);
     let carried = reading.carry_over(imported);

@@ -1,5 +1,6 @@
 //! The reference of the site file, made from the tables of its keys.
 
+use strowger_core::crm::case::appointment::StationSpec;
 use strowger_core::crm::{CaseSpec, FieldSpec, KindSpec};
 use strowger_core::pbx::business_hours::HoursSpec;
 use strowger_core::pbx::parking::ParkSpec;
@@ -506,6 +507,13 @@ fn customers(into: &mut Reference) {
     );
     into.push_str("\nEach entry in `actions`:\n");
     table(into, &[super::case_actions::ACTION], &Default::default());
+    section(
+        into,
+        "[[station]]",
+        "Service stations with bookable slots. See [appointments](../supervisors/appointments.md).",
+        &[super::station::STATION],
+        &StationSpec::default(),
+    );
     section(
         into,
         "[[value]]",

@@ -138,6 +138,7 @@ impl Run {
             queues: (seed % 4 == 1).then(|| "main".into()).into_iter().collect(),
             hash: [7; 32],
             client: (seed % 4 == 2).then(|| "acme".into()),
+            teams: [].into(),
             is_client_admin: false,
             extension: None,
         };

@@ -288,6 +288,14 @@ impl AgentRow {
             && last.is_some_and(|last| last.awaits_outcome)
     }
 
+    /// The required customer fields that keep the agent in wrap-up.
+    pub fn missing_fields(&self) -> &[String] {
+        match (&self.activity, &self.workplace.last) {
+            (AgentActivity::WrapUp(_), Some(last)) => last.missing_fields.as_slice(),
+            _ => &[],
+        }
+    }
+
     /// True while paused for having missed too many offers.
     pub fn paused_by_misses(&self) -> bool {
         let reason = self.paused.as_deref();

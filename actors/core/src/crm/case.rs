@@ -5,6 +5,7 @@
 //! bounded scan: see [`CaseList`] for the lists in which they stand.
 
 pub mod action;
+pub mod appointment;
 mod count;
 mod index;
 mod term;
@@ -278,6 +279,9 @@ pub struct Case {
     /// Its notes, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub notes: Vec<CaseNote>,
+    /// Its appointments, oldest first.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub appointments: Vec<appointment::Appointment>,
     /// When the owner is reminded.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub remind_at: Option<TimeMs>,
@@ -311,7 +315,11 @@ impl Case {
     fn dates(&self) -> impl Iterator<Item = TimeMs> {
         let (due, call_back) = (self.content.due, self.content.call_back);
         let dates = [self.remind_at, self.step_due, call_back, due];
-        let dates = dates.into_iter().flatten();
+        let booking = self.booking().map(|one| [one.remind_at, one.no_show_at]);
+        let dates = dates
+            .into_iter()
+            .chain(booking.unwrap_or_default())
+            .flatten();
         dates.filter(move |_| self.is_open())
     }
 

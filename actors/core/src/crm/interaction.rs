@@ -30,11 +30,19 @@ pub enum Channel {
     Campaign,
     /// A conversation.
     Digital(Medium),
+    /// An on-site visit.
+    Visit,
 }
 
 impl Channel {
-    /// The voice channels, in the order documents list them.
-    pub const ALL: [Self; 4] = [Self::Call, Self::Message, Self::Callback, Self::Campaign];
+    /// The channels other than conversations, in the order documents list them.
+    pub const ALL: [Self; 5] = [
+        Self::Call,
+        Self::Message,
+        Self::Callback,
+        Self::Campaign,
+        Self::Visit,
+    ];
 
     /// The word in lists.
     pub fn as_str(self) -> &'static str {
@@ -43,6 +51,7 @@ impl Channel {
             Self::Message => "message",
             Self::Callback => "callback",
             Self::Campaign => "campaign",
+            Self::Visit => "visit",
             Self::Digital(medium) => medium.as_str(),
         }
     }
@@ -74,7 +83,7 @@ pub struct Interaction {
     pub channel: Channel,
     /// The party that began it.
     pub direction: Direction,
-    /// The call; `None` for a conversation or a contact from a file.
+    /// The call; `None` for a conversation, a visit or a contact from a file.
     pub call: Option<CallId>,
     /// The queue it came through.
     pub queue: Option<QueueName>,
@@ -163,6 +172,30 @@ impl Interaction {
         self.offer = summary.answer.as_ref().map(|answer| answer.result);
         self.guides = summary.joined_script_paths();
     }
+}
+
+/// A contact in person, at a counter or at the customer's address.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OnSiteVisit {
+    /// The customer.
+    pub customer: CustomerId,
+    /// Identifies it among the customer's visits, like the `id` column of a contact import.
+    pub reference: String,
+    /// When it began.
+    pub at: TimeMs,
+    /// How long it took; 0 if unknown.
+    pub duration_ms: u64,
+    /// `In` if the customer came, `Out` if the company did.
+    pub direction: Direction,
+    /// Who met the customer; need not be an agent of the site.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub agent: Option<AgentId>,
+    /// The outcome.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub outcome: Option<String>,
+    /// The note; may be empty.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub note: String,
 }
 
 /// A contact from a file: it took place in another system. It has no call record, so no figure counts it.

@@ -126,6 +126,34 @@ pub struct SecureDtmfCapture {
     pub at: TimeMs,
 }
 
+named_enum! {
+    /// Why required customer fields were left empty.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum FieldSkipReason {
+        /// The customer declined to answer.
+        Refused = "refused",
+        /// The customer did not know.
+        Unknown = "unknown",
+        /// The call ended before the agent could ask.
+        Disconnected = "disconnected",
+        /// They do not apply, as with a wrong number.
+        NotApplicable = "not_applicable",
+        /// Wrap-up ended without a reason. Agents cannot choose this.
+        NoneGiven = "none_given",
+    }
+}
+
+/// Required fields that were still empty after an agent's wrap-up.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SkippedFields {
+    /// The agent.
+    pub agent: AgentId,
+    /// Their names.
+    pub fields: Vec<String>,
+    /// The reason.
+    pub reason: FieldSkipReason,
+}
+
 /// Outcomes and notes of a call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -152,6 +180,9 @@ pub struct WrapUpSummary {
     /// Secret digits for which somebody has asked, oldest first.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub secrets: Vec<SecureDtmfCapture>,
+    /// Skipped required fields, with one entry per agent.
+    #[serde(skip_serializing_if = "crate::encoding::is_default")]
+    pub skipped_fields: Vec<SkippedFields>,
 }
 
 /// Something to be written about a call.
@@ -168,6 +199,8 @@ pub enum SummaryEntry {
     /// A way through a script, in the place of the one that the same agent took through it before. One without
     /// answers removes that.
     Guide(AgentScriptPath),
+    /// Skipped required fields, in place of those of the same agent.
+    Skipped(SkippedFields),
 }
 
 impl WrapUpSummary {
@@ -194,6 +227,13 @@ impl WrapUpSummary {
             SummaryEntry::MissingOutcome(outcome) => self.outcomes.insert(0, outcome),
             SummaryEntry::Note(note) => return self.write_note(note),
             SummaryEntry::Guide(way) => return self.write_guide(way),
+            SummaryEntry::Skipped(skipped) => {
+                self.skipped_fields.retain(|one| one.agent != skipped.agent);
+                if self.skipped_fields.len() >= limits::NOTES_PER_CALL {
+                    self.skipped_fields.remove(0);
+                }
+                self.skipped_fields.push(skipped);
+            }
             SummaryEntry::Answer(answer) => {
                 let before = self.answer.replace(answer);
                 let same = |one: &OfferAnswer| one.result;

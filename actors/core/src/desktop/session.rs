@@ -92,6 +92,9 @@ pub struct LastTalk {
     pub wraps_until: TimeMs,
     /// The queue wants an outcome, and the agent has not chosen any: wrap-up goes on.
     pub awaits_outcome: bool,
+    /// Required customer fields that are neither set nor skipped: wrap-up goes on.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub missing_fields: Vec<String>,
     /// The agent has written a note about it.
     pub has_note: bool,
     /// The task of a campaign for which the agent had called.
@@ -106,9 +109,14 @@ pub struct LastTalk {
 }
 
 impl LastTalk {
+    /// True while a required outcome or customer field is missing.
+    pub fn is_incomplete(&self) -> bool {
+        self.awaits_outcome || !self.missing_fields.is_empty()
+    }
+
     /// When wrap-up ends if the agent does nothing.
     pub fn wrap_up_ends_at(&self) -> TimeMs {
-        let extra = if self.awaits_outcome {
+        let extra = if self.is_incomplete() {
             limits::OUTCOME_WAIT_MS
         } else {
             0

@@ -198,6 +198,13 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("TaskReply::Listed.reached", 3),
     ("TaskMessage.is_deferred", 3),
     ("TokenSpec.extension", 3),
+    ("TokenSpec.teams", 3),
+    ("Case.appointments", 3),
+    ("RecordsSpec.stations", 3),
+    ("QueueSpec.required_fields", 3),
+    ("CampaignSpec.required_fields", 3),
+    ("LastTalk.missing_fields", 3),
+    ("Summary.skipped_fields", 3),
     ("TrunkSpec.cps_out", 3),
     ("TrunkSpec.network", 3),
     ("Site.networks", 3),
@@ -328,12 +335,21 @@ variants! {
     crate::crm::case::CaseState as CaseState { 1: Open Waiting Closed; }
     crate::crm::case::CaseStepTarget as StepTo { 1: Next Named; }
     crate::crm::case::SlaUnit as TermUnit { 1: Minute Hour Day; }
+    crate::crm::case::appointment::AppointmentChange as AppointmentChange {
+        3: Book Reschedule Cancel Complete NoShow;
+    }
+    crate::crm::case::appointment::AppointmentError as AppointmentError {
+        3: SlotFull SlotStarted AlreadyBooked NotBooked NotStarted CaseClosed OtherClient TooMany;
+    }
+    crate::crm::case::appointment::AppointmentState as AppointmentState {
+        3: Booked Completed NoShow Cancelled;
+    }
     crate::crm::field::FieldType as FieldForm {
         1: Text Number Money Date Yes Choice Phone Email Link;
     }
     crate::crm::history::VersionContent as Versioned { 1: Customer Record Case; }
     crate::crm::history::WrittenBy as WrittenBy { 1: Exchange Token Import Crm; 3: Action; }
-    crate::crm::interaction::Channel as Channel { 1: Call Message Callback Campaign; 2: Digital; }
+    crate::crm::interaction::Channel as Channel { 1: Call Message Callback Campaign; 2: Digital; 3: Visit; }
     crate::crm::interaction::Direction as Direction { 1: In Out; }
     crate::crm::journal::ImportedChange as ImportedChange { 3: Customer Record Contact Dnc; }
     crate::crm::erasure::ManualAction as ManualAction {
@@ -345,6 +361,9 @@ variants! {
     crate::crm::segmentation::OfferResult as OfferResult { 1: Taken Declined; }
     crate::crm::segmentation::SegmentationStep as SortStep { 1: Begin Portion; }
     crate::crm::segmentation::DerivedValue as Worth { 1: Number Text Day Yes; }
+    crate::desktop::notes::FieldSkipReason as FieldSkipReason {
+        3: Refused Unknown Disconnected NotApplicable NoneGiven;
+    }
     crate::desktop::notes::SecureDtmfOutcome as SecretOutcome {
         1: Valid Invalid Unchecked Missing Unfinished;
     }
@@ -430,7 +449,7 @@ variants! {
         2: Pending Scored Acknowledged Disputed Calibrating Calibrated;
     }
     crate::security::access::Author as Author { 1: Admin Token; }
-    crate::security::access::Role as Role { 1: Admin Supervisor Agent Reader; 3: User; }
+    crate::security::access::Role as Role { 1: Admin Supervisor Agent Reader; 3: User Auditor; }
     crate::security::ban::BanLevel as Hold { 1: Account Slowed Logins Banned; }
     crate::security::ban::BanReason as Offence { 1: Guesses Scan ByHand ManyAccounts; }
     crate::security::extension_route::RouteSource as RouteSource { 3: Number Queue Menu; }
@@ -529,7 +548,7 @@ variants! {
     crate::state::command::CrmChange as CrmChange {
         1: Put Delete Import Attach Copy Card Written PutRecord DeleteRecord Case DeleteCase EndTalk
            Sort Task Erase EraseOn Draft CallFor Meet Merge Lead FaqOpened Confirm;
-        3: ImportWithDnc UndoImport CaseJob;
+        3: ImportWithDnc UndoImport Appointment Visit SkipFields CaseJob;
     }
     crate::state::command::LegAction as LegAction { 2: Answer Hold Resume Hangup; }
     crate::state::command::VoicemailChange as MessageChange { 1: Remove Heard PassOn Mailed; 3: Keep; }
@@ -543,7 +562,7 @@ variants! {
     crate::state::command::Rejection as Refusal {
         1: Unreadable Stale Forgotten NotFound OutOfOrder TooManyContacts Conflict Unauthorized
            NobodyDue CallersWait;
-        3: FollowMe DialHeld List NoBotDestination CallControl Quarantined;
+        3: FollowMe DialHeld List NoBotDestination CallControl Appointment FieldsMissing Quarantined;
     }
     crate::state::command::Reply as Reply {
         1: Done Call CallRefused Registered Site Refused Customer Import More Token AdminRenewed

@@ -136,3 +136,6 @@ pub const UNDO_ERASURE_WAIT_MS: u64 = 1_000;
 
 /// Entries of an expired journal that one tick deletes; the next tick deletes more.
 pub const JOURNAL_PRUNED_PER_TICK: u64 = 1_024;
+
+/// Appointments of one case, which are stored in its row. Further bookings are refused; rescheduling adds none.
+pub const CASE_APPOINTMENTS: usize = 20;

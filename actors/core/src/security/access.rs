@@ -9,13 +9,16 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
-use crate::ids::{AgentId, ClientName, Extension, QueueName, TenantId, TokenId};
+use crate::ids::{AgentId, ClientName, Extension, QueueName, TeamName, TenantId, TokenId};
 use crate::limits;
 use crate::site::Site;
 use crate::time::TimeMs;
 
 /// The name of the admin token in events and in the audit trail.
 pub const ADMIN: &str = "admin";
+
+/// The role name of a supervisor who is limited to teams.
+pub const TEAM_LEAD: &str = "team_lead";
 
 named_enum! {
     /// The purpose of a token.
@@ -31,6 +34,8 @@ named_enum! {
         Reader = "reader",
         /// Has an extension but no agent, and uses the portal.
         User = "user",
+        /// Reads the audit log, the configuration and records, and changes nothing.
+        Auditor = "auditor",
     }
 }
 
@@ -106,6 +111,9 @@ pub struct TokenSpec {
     /// A client administrator. Its `role` is supervisor, so that no check for administrators passes.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_client_admin: bool,
+    /// The teams of a team lead, whose `role` is supervisor.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub teams: BTreeSet<TeamName>,
     /// The extension of the role `user`.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub extension: Option<Extension>,
@@ -119,6 +127,9 @@ impl TokenSpec {
 
     /// The role as users see it.
     pub fn role_name(&self) -> &'static str {
+        if !self.teams.is_empty() {
+            return TEAM_LEAD;
+        }
         let role = if self.is_client_admin {
             Role::Admin
         } else {
@@ -205,6 +216,15 @@ impl TokenSpec {
             let what =
                 "only tokens of supervisors and readers can be limited to queues or a client";
             return Err(what.into());
+        }
+        if !self.teams.is_empty() && (is_limited || role != Role::Supervisor) {
+            return Err("a team lead is limited to teams, not to queues or a client".into());
+        }
+        if self.teams.len() > limits::TOKEN_QUEUES {
+            return Err(format!(
+                "a team lead has at most {} teams",
+                limits::TOKEN_QUEUES
+            ));
         }
         if !self.queues.is_empty() && self.client.is_some() {
             return Err("a token is limited to queues or to a client, not to both".into());

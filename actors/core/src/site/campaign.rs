@@ -127,6 +127,9 @@ pub struct CampaignSpec {
     /// Whether agents have to choose an outcome, if the site has some.
     #[default(OutcomeRule::Forced)]
     pub outcome: OutcomeRule,
+    /// Customer key fields that must be set, or skipped with a reason, before wrap-up ends.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub required_fields: Vec<String>,
     /// After-call work, ms, of agents who have no time of their own.
     #[default(30_000)]
     pub wrap_ms: u64,

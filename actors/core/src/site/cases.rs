@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Site;
 use crate::crm::case::{Case, CaseAction, CaseEffect, CaseOwner, CaseSpec, built_in_kinds};
-use crate::ids::{AgentId, KindName};
+use crate::ids::{AgentId, KindName, TeamName};
 
 impl Site {
     /// A kind of case, as the site names it, or else as it is built in.
@@ -58,12 +58,16 @@ impl Site {
     pub fn has_owner(&self, owner: &CaseOwner) -> bool {
         match owner {
             CaseOwner::Agent(agent) => self.agents.contains_key(agent),
-            CaseOwner::Team(team) => {
-                let mut agents = self.agents.values();
-                agents.any(|agent| agent.team.as_ref() == Some(team))
-            }
+            CaseOwner::Team(team) => self.has_team(team),
             CaseOwner::Queue(queue) => self.queues.contains_key(queue),
         }
+    }
+
+    /// True if a team has members.
+    pub fn has_team(&self, team: &TeamName) -> bool {
+        self.agents
+            .values()
+            .any(|agent| agent.team.as_ref() == Some(team))
     }
 
     /// The owners for whom an agent works: the agent, the team, and each queue that the agent serves.

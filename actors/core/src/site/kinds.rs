@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{CampaignSpec, Site};
 use crate::crm::case::CaseSpec;
+use crate::crm::case::appointment::StationSpec;
 use crate::crm::field::FieldSpec;
 use crate::crm::record::{KindSpec, built_in_kinds};
 use crate::ids::{CampaignName, KindName};
@@ -24,6 +25,9 @@ pub struct RecordsSpec {
     /// Kinds of case that the site names, by name. [`Site::case_kind`] also knows those that are built in.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub cases: BTreeMap<KindName, CaseSpec>,
+    /// The stations that take appointments, by name.
+    #[serde(skip_serializing_if = "crate::encoding::is_default")]
+    pub stations: BTreeMap<String, StationSpec>,
     /// Lists of calls that agents make, by name.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub campaigns: BTreeMap<CampaignName, CampaignSpec>,

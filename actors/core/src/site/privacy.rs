@@ -45,7 +45,7 @@ impl Privacy {
         match role {
             // The portal shows only numbers that the user's phone displays.
             Role::Admin | Role::User => PrivacyLevel::Full,
-            Role::Supervisor => self.supervisor,
+            Role::Supervisor | Role::Auditor => self.supervisor,
             Role::Agent => self.agent,
             Role::Reader => self.reader,
         }

@@ -631,6 +631,12 @@ pub enum CrmChange {
     Merge(CustomerId, CustomerId),
     /// An agent writes down in a talk what the customer may buy.
     Lead(Box<LeadInput>),
+    /// Books, moves or ends the appointment of a case.
+    Appointment(CaseId, crate::crm::case::appointment::AppointmentChange),
+    /// Records an on-site visit.
+    Visit(Box<crate::crm::interaction::OnSiteVisit>),
+    /// An agent in wrap-up skips the required fields of this call.
+    SkipFields(AgentId, CallId, crate::desktop::notes::FieldSkipReason),
     /// An agent has opened the answer to this usual question.
     FaqOpened(String),
     /// An agent has confirmed the value of this key field with the customer.
@@ -954,6 +960,12 @@ pub enum Rejection {
     /// A call cannot be originated, redirected or sent DTMF.
     #[error("{0}")]
     CallControl(crate::call::control::ControlError),
+    /// An appointment cannot be booked or changed.
+    #[error("{0}")]
+    Appointment(crate::crm::case::appointment::AppointmentError),
+    /// Wrap-up cannot end without these customer fields.
+    #[error("required customer fields are missing: {0}")]
+    FieldsMissing(String),
     /// Invalid Follow Me settings.
     #[error("{0}")]
     FollowMe(FollowMeError),

@@ -21,6 +21,7 @@ pub fn spec(role: Role, name: &str) -> TokenSpec {
         queues: [].into(),
         hash: [7; 32],
         client: None,
+        teams: [].into(),
         is_client_admin: false,
         extension: None,
     }

@@ -56,6 +56,7 @@ fn act_for(world: &mut World, queue: &str, action: Action) -> Reply {
         queues: [QueueName::from(queue)].into(),
         hash: [7; 32],
         client: None,
+        teams: [].into(),
         is_client_admin: false,
         extension: None,
     };

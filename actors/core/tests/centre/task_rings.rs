@@ -68,6 +68,7 @@ fn only_the_agent_who_asks_need_not_pick_up() {
             queues: [].into(),
             hash: [7; 32],
             client: None,
+            teams: [].into(),
             is_client_admin: false,
             extension: None,
         };

@@ -25,6 +25,7 @@ fn world() -> World {
         queues: [].into(),
         hash: [1; 32],
         client: None,
+        teams: [].into(),
         is_client_admin: false,
         extension: None,
     };

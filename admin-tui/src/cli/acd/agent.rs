@@ -62,6 +62,14 @@ pub enum AgentVerb {
         #[arg(long, value_name = "S", default_value_t = 60)]
         by_s: u64,
     },
+    /// Skip the required customer fields that keep an agent in wrap-up
+    SkipFields {
+        /// Agent ID or name
+        id: String,
+        /// Skip reason
+        #[arg(long, value_parser = ["refused", "unknown", "disconnected", "not_applicable"])]
+        reason: String,
+    },
     /// Send a message to an agent; also acknowledges a help request
     Message {
         /// Agent ID or name
@@ -114,6 +122,15 @@ pub fn run(session: &Session, verb: AgentVerb) -> Result<Exit, Failure> {
         AgentVerb::WrapUp { id } => act(id, &|agent| Action::AgentWrapUp { agent }),
         AgentVerb::Extend { id, by_s } => {
             act(id, &|agent| Action::AgentExtendWrapUp { agent, by_s })
+        }
+        AgentVerb::SkipFields { id, reason } => {
+            let request = strowger_api::FieldSkipRequest { reason, call: None };
+            run_for_agent(session, &id, NameMatchMode::Name, |agent| {
+                session
+                    .client
+                    .send(ops::agent_skip_fields(agent), &request)?;
+                session.print("done\n")
+            })
         }
         AgentVerb::Message { id, text } => act(id, &|agent| Action::Message {
             agent,

@@ -356,6 +356,7 @@ fn one(session: &Session, mut case: Value) -> Result<Exit, Failure> {
         fields.retain(|_, value| value.as_array().is_none_or(|all| !all.is_empty()));
         for (name, shape) in [
             ("notes", &shape::CASE_NOTE),
+            ("appointments", &shape::APPOINTMENT),
             ("actions", &shape::CASE_ACTION),
         ] {
             if let Some(Value::Array(mut rows)) = fields.remove(name) {

@@ -126,6 +126,8 @@ pub enum CustomerVerb {
     /// Merge duplicate customers: numbers, contacts, purchases, cases, campaign tasks and history move to the
     /// second, and the first ID redirects to it
     Merge(MergeArgs),
+    /// Record an on-site visit in a customer's contact history
+    Visit(super::visit::VisitArgs),
     /// Delete a customer with their timeline, records, cases and history. The confirmation lists open cases
     Remove {
         /// Customer ID
@@ -195,6 +197,7 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
             changes,
         } => edit(session, &id, new, version, &changes),
         CustomerVerb::Remove { id, yes } => super::customer_remove::run(session, &id, yes),
+        CustomerVerb::Visit(args) => super::visit::run(session, args),
         CustomerVerb::Merge(asked) => merge::run(session, &asked),
         CustomerVerb::Import(asked) => {
             import::run(session, &fetch_kind(session, CUSTOMER)?, &asked)

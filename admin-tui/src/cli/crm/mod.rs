@@ -1,5 +1,6 @@
 //! CRM: customers, records, cases and imports.
 
+pub mod appointment;
 pub mod case;
 pub mod case_import;
 pub mod customer;
@@ -11,3 +12,4 @@ pub mod import_runs;
 pub mod merge;
 pub mod record;
 pub mod segments;
+pub mod visit;

@@ -12,7 +12,8 @@ const MUTATING: &str = "acknowledge activate add add-agent apply assign barge ca
     help-seen hold import install invite join keep lead link listen logout mark merge message note off offer on open park pause \
     pending pin prefer prioritize readdress ready rebuild reconnect record recycle redirect release remove remove-agent renew \
     renew-admin reopen reply request resend reset reset-password reset-pin restart resume retire retry revoke rollback \
-    rotate score secret send set sign-in sign-out snooze spam start step take-over transfer undo undrain unkeep whisper wrap-up";
+    rotate score secret send set sign-in sign-out snooze spam start step take-over transfer undo undrain unkeep whisper wrap-up \
+    book no-show reschedule visit";
 
 /// Adds the option, unless the verb stores a reason of its own.
 pub(super) fn add_option(noun: &str, verb: Command) -> Command {

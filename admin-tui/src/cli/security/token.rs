@@ -21,7 +21,7 @@ pub enum TokenVerb {
     #[command(name = "add", alias = "create")]
     Create {
         /// Token role
-        #[arg(long, value_name = "ROLE", value_parser = ["admin", "supervisor", "agent", "reader", "user"])]
+        #[arg(long, value_name = "ROLE", value_parser = ["admin", "supervisor", "team_lead", "agent", "reader", "auditor", "user"])]
         role: String,
         /// User or application name, shown in the audit log
         #[arg(long, value_name = "NAME")]
@@ -35,6 +35,9 @@ pub enum TokenVerb {
         /// Scope a supervisor or reader to this queue; repeatable
         #[arg(long = "queue", value_name = "NAME")]
         queues: Vec<String>,
+        /// Team of the role `team_lead`; repeatable
+        #[arg(long = "team", value_name = "NAME")]
+        teams: Vec<String>,
         /// Scope the token to this client; with the role admin, it administers only that client
         #[arg(long, value_name = "NAME", conflicts_with = "queues")]
         client: Option<String>,
@@ -93,6 +96,7 @@ pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
             agent,
             extension,
             queues,
+            teams,
             client,
             days,
             ami,
@@ -104,6 +108,7 @@ pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
                 agent,
                 extension,
                 queues,
+                teams,
                 client,
                 days,
                 ami,

@@ -18,7 +18,7 @@ pub enum UserVerb {
         /// Login name, such as amy or amy@example.com
         name: String,
         /// The user's role
-        #[arg(long, default_value = "agent", default_value_if("extension", ArgPredicate::IsPresent, "user"), value_parser = ["admin", "supervisor", "agent", "reader", "user"])]
+        #[arg(long, default_value = "agent", default_value_if("extension", ArgPredicate::IsPresent, "user"), value_parser = ["admin", "supervisor", "team_lead", "agent", "reader", "auditor", "user"])]
         role: String,
         /// Agent id for the role agent; defaults to the login name
         #[arg(long, value_name = "ID")]
@@ -32,6 +32,9 @@ pub enum UserVerb {
         /// Limit a supervisor or reader to this queue; repeatable
         #[arg(long = "queue", value_name = "NAME")]
         queues: Vec<String>,
+        /// Team of the role `team_lead`; repeatable
+        #[arg(long = "team", value_name = "NAME")]
+        teams: Vec<String>,
         /// Limit the user to this client
         #[arg(long, value_name = "NAME")]
         client: Option<String>,
@@ -88,7 +91,7 @@ pub enum UserVerb {
 #[group(required = true, multiple = true)]
 pub struct UserChanges {
     /// The new role
-    #[arg(long, value_parser = ["admin", "supervisor", "agent", "reader", "user"])]
+    #[arg(long, value_parser = ["admin", "supervisor", "team_lead", "agent", "reader", "auditor", "user"])]
     role: Option<String>,
     /// Agent id for the role agent
     #[arg(long, value_name = "ID")]
@@ -102,6 +105,9 @@ pub struct UserChanges {
     /// Replace the queues of a supervisor or reader; repeatable
     #[arg(long = "queue", value_name = "NAME")]
     queues: Option<Vec<String>>,
+    /// Replace the teams of a team lead; repeatable
+    #[arg(long = "team", value_name = "NAME")]
+    teams: Option<Vec<String>>,
     /// Remove the queue limit
     #[arg(long, conflicts_with = "queues")]
     all_queues: bool,
@@ -122,6 +128,7 @@ pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
         UserVerb::Set { name, changes } => {
             let edit = UserEdit {
                 role: changes.role,
+                teams: changes.teams,
                 agent: changes.agent,
                 extension: changes.extension,
                 queues: changes.all_queues.then(Vec::new).or(changes.queues),
@@ -140,6 +147,7 @@ pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
             extension,
             number,
             queues,
+            teams,
             client: company,
         } => {
             let user = NewUser {
@@ -148,6 +156,7 @@ pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
                 agent,
                 extension,
                 queues,
+                teams,
                 client: company,
                 agent_number: number,
             };

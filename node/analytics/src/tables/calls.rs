@@ -70,6 +70,10 @@ contact_table! {
         agent: Text = cdr.agent,
         /// The last outcome (disposition code).
         outcome: Text = cdr.summary.outcome(),
+        /// The required customer fields that were last skipped, separated by commas.
+        skipped_fields: Text = cdr.summary.skipped_fields.last().map(|one| one.fields.join(",")),
+        /// The reason for that, or `none_given`.
+        skip_reason: Text = cdr.summary.skipped_fields.last().map(|one| one.reason.as_str()),
         /// From start to end.
         duration_s: Real = seconds(cdr.ended_at.since(cdr.started_at)),
         /// The wait in all queues, including ring time; NULL without a queue.

@@ -2,6 +2,7 @@
 
 use std::iter::once;
 
+use strowger_core::crm::case::appointment::Appointment;
 use strowger_core::crm::customer::read_customer;
 use strowger_core::crm::{Case, Customer, Record};
 use strowger_core::ids::CallId;
@@ -147,6 +148,36 @@ table! {
     }
 }
 
+table! {
+    /// One row per appointment. Rescheduling updates it.
+    APPOINTMENTS "appointments" from [Case], Case, [on ["case_id"], on ["start_at"]];
+    fn appointment_row(row: &Case, one: &Appointment) {
+        /// The case.
+        case_id: Text = row.id,
+        /// The station.
+        station: Text = one.station,
+        /// `booked`, `completed`, `no_show` or `cancelled`.
+        state: Text = one.state.as_str(),
+        /// The start of its slot.
+        start_at: Time = one.start,
+        /// The end of its slot.
+        end_at: Time = one.end,
+        /// The start in the station's time zone, such as `2027-01-04 09:00`.
+        local_start: Text = one.local_start,
+        /// When it was first booked.
+        booked_at: Time = one.booked_at,
+        /// How often it was moved.
+        rescheduled: Integer = one.rescheduled,
+        /// The case's owner.
+        owner: Text = owner(row),
+        /// The case's queue.
+        queue: Text = row.queue,
+        /// The case's client.
+        client: Text = row.content.client,
+        _id: Integer = row.id.0,
+    }
+}
+
 pub(super) fn project_customer(row: &Customer) -> Vec<Row> {
     let segments = row
         .standing
@@ -158,7 +189,11 @@ pub(super) fn project_customer(row: &Customer) -> Vec<Row> {
 
 pub(super) fn project_case(projector: &Projector, rows: &dyn RowsRead, row: &Case) -> Vec<Row> {
     let calls = row.calls.iter().map(|call| case_call_row(row, *call));
-    once(case_row(projector, rows, row)).chain(calls).collect()
+    let appointments = row.appointments.iter().map(|one| appointment_row(row, one));
+    once(case_row(projector, rows, row))
+        .chain(calls)
+        .chain(appointments)
+        .collect()
 }
 
 /// A case's own number, or else its customer's main number.

@@ -50,6 +50,7 @@ pub static ALL: &[&TableDecl] = &[
     &crm::RECORDS,
     &crm::CASES,
     &crm::CASE_CALLS,
+    &crm::APPOINTMENTS,
     &site::AGENTS,
     &site::QUEUES,
     &site::CAMPAIGNS,

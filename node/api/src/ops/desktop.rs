@@ -6,6 +6,9 @@ use utoipa::IntoParams;
 use crate::*;
 
 operations! {
+    /// Skips the required customer fields that keep an agent in wrap-up.
+    agent_skip_fields(id): POST "/v1/agents/{id}/skip-fields" body(FieldSkipRequest) -> _,
+        "agent skip-fields" [Queues, No, Own], Standard + Essential, errors [400, 404, 409], ui [Hidden];
     /// Returns the full state of an agent's desktop.
     agent_desk(): GET "/v1/desk" query(DeskQuery) -> Desk,
         "agent desk" [House, No, Own], Standard, errors [400, 404], ui [Hidden];

@@ -22,6 +22,7 @@ macro_rules! domains {
 }
 
 mod acd;
+mod appointments;
 mod call;
 mod cluster;
 mod commands;
@@ -47,6 +48,6 @@ mod trunk;
 mod voicemail;
 
 domains! {
-    acd, call, cluster, commands, conversation, crm, demo, desktop, fax, ivr, operations,
+    acd, appointments, call, cluster, commands, conversation, crm, demo, desktop, fax, ivr, operations,
     outbound, pbx, quality, recording, search, security, site, statistics, targets, training, transcript, trunk, voicemail
 }

@@ -51,7 +51,7 @@ pub async fn admit(
     {
         connection.mark_authenticated(match bearer.role {
             Role::Agent | Role::User => 1,
-            Role::Admin | Role::Supervisor | Role::Reader => ConnectionAuth::KEPT,
+            Role::Admin | Role::Supervisor | Role::Reader | Role::Auditor => ConnectionAuth::KEPT,
         });
         connection.set_token(match bearer.author {
             Author::Token(id) if bearer.role != Role::Admin => Some(id),

@@ -159,7 +159,10 @@ fn begins_later(reader: &Reader, action: &api::Action) -> bool {
         .is_some_and(|row| match row.activity {
             AgentActivity::Offered(_) | AgentActivity::Talking(_) => true,
             AgentActivity::WrapUp(_) => {
-                is_pause && (row.manual_wrap_up.is_none() || row.awaits_outcome())
+                is_pause
+                    && (row.manual_wrap_up.is_none()
+                        || row.awaits_outcome()
+                        || !row.missing_fields().is_empty())
             }
             AgentActivity::Idle => false,
         })

@@ -36,7 +36,12 @@ pub fn visible_clients(state: &State, site: &Site, scope: &AccessScope) -> BTree
     match scope {
         AccessScope::Everything => site.clients.keys().cloned().collect(),
         AccessScope::Client(part) => [part.name.clone()].into(),
-        AccessScope::Queues(queues, _) => queues.iter().filter_map(owner).collect(),
+        AccessScope::Queues(queues, _) => scope
+            .teams()
+            .map_or(queues, |teams| &teams.served)
+            .iter()
+            .filter_map(owner)
+            .collect(),
         AccessScope::Extension(_) => BTreeSet::new(),
         AccessScope::Agent(id, _) => {
             let Some(agent) = state.agents.get(&(site.tenant.clone(), id.clone())) else {

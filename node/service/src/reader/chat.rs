@@ -77,7 +77,7 @@ impl Reader {
                     .get(&key)
                     .is_some_and(|row| MemoryRow::is_visible(row, self, &state))
             }
-            Role::Reader | Role::User => false,
+            Role::Reader | Role::User | Role::Auditor => false,
         };
         if can_accept {
             report_inbox(&self.context, id, ttl).await;

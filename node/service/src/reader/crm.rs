@@ -4,10 +4,11 @@ use strowger_api as api;
 use strowger_core::crm::case::{
     CaseChange, CaseSearch, CountBy, count_cases, find_cases, read_case,
 };
+use strowger_core::crm::interaction::OnSiteVisit;
 use strowger_core::crm::merge::{canonical_id, merged_into};
 use strowger_core::crm::record::{read_record, records_of, records_of_kind};
 use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{Case, Customer, Interaction, keys};
+use strowger_core::crm::{Case, Customer, Interaction, PastContact, keys};
 use strowger_core::ids::{ClientName, CustomerId, KindName, RecordId};
 use strowger_core::ports::Table;
 use strowger_core::site::Site;
@@ -104,6 +105,20 @@ impl Reader {
             .collect()
     }
 
+    /// Commits an on-site visit, and renders its contact.
+    pub async fn write_visit(&self, visit: OnSiteVisit) -> Result<api::Interaction, ApiError> {
+        let (tenant, id) = (self.tenant(), PastContact::id(&visit.reference));
+        let key = keys::interaction(&tenant, &visit.customer, visit.at, id);
+        let prefix = keys::timeline(&tenant, &visit.customer).len();
+        self.propose(None, CrmChange::Visit(Box::new(visit)))
+            .await?;
+        let found = wait_stored(&self.context, move |rows| {
+            let contact: Interaction = decode_row(&rows.get(Table::Interaction, &key)?)?;
+            Some(view::crm::interaction(key.get(prefix..)?, &contact))
+        });
+        found.await?.ok_or_else(outcome_unknown)
+    }
+
     /// The cases in scope.
     pub fn case_scope(&self) -> &CaseScope {
         self.cases
@@ -196,10 +211,15 @@ impl Reader {
         change: CaseChange,
         notes: usize,
     ) -> Result<api::Case, ApiError> {
-        let tenant = self.tenant();
         let reply = self
             .propose(command, CrmChange::Case(Box::new(change)))
             .await?;
+        self.committed_case(reply, notes).await
+    }
+
+    /// Renders the case of a commit's reply, once this node has that version and this many notes.
+    pub async fn committed_case(&self, reply: Reply, notes: usize) -> Result<api::Case, ApiError> {
+        let tenant = self.tenant();
         let Reply::Case { id, version } = reply else {
             return Err(unexpected_reply(&reply));
         };

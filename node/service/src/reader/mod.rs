@@ -5,6 +5,7 @@
 
 mod acd;
 pub mod addressing;
+mod appointments;
 mod call;
 mod call_control;
 mod chat;

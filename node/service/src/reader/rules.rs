@@ -121,10 +121,10 @@ resident! {
     LeadList: |row, to, state| state.site(&row.tenant).is_some_and(|site| to.scope.sees_list(site, row));
     OutageRow: |row, to, _| to.scope.sees_outage(row);
     TargetRow: |row, to, state| to.scope.sees_target_check(state, row);
-    TokenRow: |row, to, _| to.role == Role::Admin
+    TokenRow: |row, to, _| matches!(to.role, Role::Admin | Role::Auditor)
         || to.scope.is_client_admin() && to.scope.client() == row.spec.client.as_ref();
     AbandonedCallerRow: |row, to, _| to.scope.sees_abandoned(row);
-    UserRow: |row, to, state| can_manage(state, to, &row.access);
+    UserRow: |row, to, state| to.role == Role::Auditor || can_manage(state, to, &row.access);
 }
 
 stored! {

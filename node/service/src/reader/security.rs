@@ -112,6 +112,9 @@ impl Reader {
 
     fn authorise_grant(&self, access: &TokenSpec, edited: Option<u64>) -> Result<(), ApiError> {
         self.authorise(access)?;
+        if access.role == Role::Auditor || !access.teams.is_empty() {
+            self.require_level(3, &format!("the role {}", access.role_name()))?;
+        }
         self.check_portal_extension(access)?;
         let state = self.state();
         if is_suspended(&state, access) {

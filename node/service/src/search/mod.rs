@@ -26,6 +26,12 @@ pub(crate) fn scope_query(scope: &AccessScope) -> Query {
 
 /// Each of those has one of these values; `None` if the scope is unrestricted.
 pub(crate) fn scope_attribute(scope: &AccessScope) -> Option<(Field, Vec<String>)> {
+    if let Some(teams) = scope.teams() {
+        return Some((
+            Field::Agent,
+            teams.agents.iter().map(ToString::to_string).collect(),
+        ));
+    }
     Some(match scope {
         AccessScope::Everything => return None,
         AccessScope::Queues(queues, _) => (

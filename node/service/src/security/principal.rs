@@ -14,7 +14,7 @@ use strowger_api as api;
 use strowger_api::ops::{self, Operation};
 use strowger_core::ids::{AgentId, CallId, TokenId};
 use strowger_core::limits::TOKENS;
-use strowger_core::security::access::{ADMIN, Author, Role, TokenRow};
+use strowger_core::security::access::{ADMIN, Author, Role, TEAM_LEAD, TokenRow};
 use strowger_core::state::State;
 use strowger_core::state::command::{AuthoredCommand, Command};
 use strowger_platform::fault::code;
@@ -113,6 +113,9 @@ impl Principal {
 
     /// The role as users see it.
     pub fn role_name(&self) -> &'static str {
+        if self.scope.teams().is_some() {
+            return TEAM_LEAD;
+        }
         let role = if self.scope.is_client_admin() {
             Role::Admin
         } else {

@@ -383,6 +383,7 @@ impl State {
                 if until > now && agent.signed_in {
                     agent.activity = AgentActivity::WrapUp(until);
                     self.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+                    self.mark_fields_pending(key);
                 } else {
                     agent.activity = AgentActivity::Idle;
                     agent.idle_since = now;

@@ -28,8 +28,8 @@ impl State {
         };
         let is_pending = agent.manual_wrap_up == Some(ManualWrapUp::Pending);
         let state = agent.voice_state(self.stored_phone_state(agent));
-        if agent.paused.is_some() && !agent.awaits_outcome() {
-            // It cannot fail: the agent exists, and owes no outcome.
+        if agent.paused.is_some() && !agent.awaits_outcome() && agent.missing_fields().is_empty() {
+            // It cannot fail: the agent exists, and owes no outcome or field.
             let _ = self.end_wrap_up(key);
         } else if is_pending && agent.signed_in {
             if !matches!(

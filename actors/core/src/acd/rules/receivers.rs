@@ -153,6 +153,7 @@ impl State {
             // The other call goes on, so the outcome is optional.
             last.awaits_outcome = false;
             agent.workplace.last = Some(last);
+            self.mark_fields_pending(&key);
             self.mark_draft_pending(&key);
         }
         Some(())

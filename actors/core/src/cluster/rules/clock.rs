@@ -170,7 +170,11 @@ impl State {
         let now = self.meta.now;
         if let Some(case) = decode_row::<Case>(row).filter(|case| case.told_to > now) {
             let moved = if case.opened_at > now {
-                shift.row(&case)
+                // A shifted appointment would leave its slot, and could overbook another.
+                Case {
+                    appointments: case.appointments.clone(),
+                    ..shift.row(&case)
+                }
             } else {
                 Case {
                     told_to: now,

@@ -16,7 +16,7 @@ use crate::time::TimeMs;
 /// Bytes of a place: one for the state, a time and the id.
 pub const PLACE_BYTES: usize = 17;
 /// Places read at once.
-const PAGE: usize = 256;
+pub(super) const PAGE: usize = 256;
 
 /// A list of cases.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,19 +75,19 @@ impl CaseList {
 }
 
 /// The beginning of the keys that have a letter and a name.
-fn named(tenant: &TenantId, letter: u8, name: &str) -> Vec<u8> {
+pub(super) fn named(tenant: &TenantId, letter: u8, name: &str) -> Vec<u8> {
     let tenant = tenant.as_str().as_bytes();
     [tenant, &[0, letter], name.as_bytes(), &[0]].concat()
 }
 
-fn at(mut prefix: Vec<u8>, time: TimeMs, id: CaseId) -> Vec<u8> {
+pub(super) fn at(mut prefix: Vec<u8>, time: TimeMs, id: CaseId) -> Vec<u8> {
     prefix.extend_from_slice(&time.0.to_be_bytes());
     prefix.extend_from_slice(&id.0.to_be_bytes());
     prefix
 }
 
 /// The id with which a key ends.
-fn id_of(key: &[u8]) -> Option<CaseId> {
+pub(super) fn id_of(key: &[u8]) -> Option<CaseId> {
     let id = key.get(key.len().checked_sub(8)?..)?;
     Some(CaseId(u64::from_be_bytes(id.try_into().ok()?)))
 }
@@ -132,7 +132,12 @@ pub(crate) fn index_rows(case: &Case) -> Vec<Vec<u8>> {
         key.extend_from_slice(&case.id.0.to_be_bytes());
         key
     });
-    lists.chain([opened]).chain(timer).chain(calls).collect()
+    lists
+        .chain([opened])
+        .chain(timer)
+        .chain(calls)
+        .chain(case.appointment_keys())
+        .collect()
 }
 
 fn of_call(tenant: &TenantId, call: CallId) -> Vec<u8> {
@@ -151,7 +156,7 @@ pub fn cases_of_call(
 }
 
 /// The time in a key that ends with a time and an id.
-fn time_of(key: &[u8]) -> Option<TimeMs> {
+pub(super) fn time_of(key: &[u8]) -> Option<TimeMs> {
     let end = key.len().checked_sub(8)?;
     let time = key.get(end.checked_sub(8)?..end)?;
     Some(TimeMs(u64::from_be_bytes(time.try_into().ok()?)))

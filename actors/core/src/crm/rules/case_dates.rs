@@ -112,6 +112,7 @@ impl State {
                     self.batch.case_actions.withheld.insert(case.id, reason);
                 }
                 self.tell_dates(rows, &case);
+                self.run_appointment_timers(rows, &case);
             }
         }
     }

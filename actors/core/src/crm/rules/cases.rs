@@ -28,8 +28,8 @@ use crate::time::TimeMs;
 
 /// A case as it will be, with the one that it replaces. Nothing refuses it any more.
 pub(crate) struct PlannedCase {
-    before: Option<Case>,
-    after: Case,
+    pub(super) before: Option<Case>,
+    pub(super) after: Case,
 }
 
 impl PlannedCase {
@@ -233,6 +233,7 @@ impl State {
             queue: of_call.queue,
             is_proven: new.number.is_some() || of_call.is_proven,
             notes: Vec::new(),
+            appointments: Vec::new(),
             remind_at: None,
             step_due: self.term_end(site, spec, step.and_then(|step| step.due)),
             told_to: now,
@@ -351,6 +352,7 @@ impl State {
         match (was_open, case.is_open()) {
             (true, false) => {
                 case.closed_at = Some(now);
+                case.cancel_future_booking(now);
                 (case.content.call_back, case.step_due) = (None, None);
             }
             (false, true) => {
@@ -475,7 +477,7 @@ impl State {
         if before == after {
             return after;
         }
-        if before.content != after.content {
+        if before.content != after.content || before.appointments != after.appointments {
             after.version += 1;
             after.updated_at = self.meta.now;
             after.written_by = by;
@@ -521,6 +523,10 @@ impl State {
         if old.step != new.step {
             let step = [("step", Value::from(new.step.as_str()))];
             self.case_event("case.step", after, step);
+        }
+        if let Some((kind, trigger)) = after.appointment_event_since(before) {
+            self.fire_case_trigger(after, trigger);
+            self.case_event(kind, after, after.appointment_fields());
         }
         if before.notes.len() != after.notes.len() {
             self.case_event("case.note", after, []);

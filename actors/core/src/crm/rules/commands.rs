@@ -17,7 +17,34 @@ impl State {
         tenant: &TenantId,
         change: CrmChange,
     ) -> Reply {
-        let result = match change {
+        if matches!(
+            change,
+            CrmChange::Put { .. }
+                | CrmChange::Import(_)
+                | CrmChange::Merge(..)
+                | CrmChange::Lead(_)
+        ) {
+            self.recheck_required_fields();
+        }
+        let result = self.execute_crm_change(rows, tenant, change);
+        if !id.is_empty() && result != Ok(Reply::More) {
+            let (word, error) = match &result {
+                Ok(_) => ("done", None),
+                Err(refusal) => ("refused", Some(refusal.to_string())),
+            };
+            let fields = [("outcome", word.into()), ("error", Value::from(error))];
+            self.event("command.outcome", id, fields);
+        }
+        result.unwrap_or_else(Reply::Refused)
+    }
+
+    fn execute_crm_change(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        change: CrmChange,
+    ) -> Result<Reply, Rejection> {
+        match change {
             CrmChange::Put { profile, expected } => {
                 self.put_customer(rows, tenant, profile, expected)
             }
@@ -66,20 +93,18 @@ impl State {
             }
             CrmChange::Merge(from, into) => self.merge_customers(rows, tenant, (from, into)),
             CrmChange::Lead(lead) => self.write_lead(rows, tenant, *lead),
+            CrmChange::Appointment(case, change) => {
+                self.change_appointment(rows, tenant, (case, change), self.written_by())
+            }
+            CrmChange::Visit(visit) => self.record_on_site_visit(rows, tenant, *visit),
+            CrmChange::SkipFields(agent, call, reason) => {
+                self.skip_required_fields(&(tenant.clone(), agent), call, reason)
+            }
             CrmChange::FaqOpened(question) => Ok(self.faq_opened(rows, tenant, &question)),
             CrmChange::Confirm(customer, field) => {
                 self.confirm_field(rows, tenant, (customer, field))
             }
-        };
-        if !id.is_empty() && result != Ok(Reply::More) {
-            let (word, error) = match &result {
-                Ok(_) => ("done", None),
-                Err(refusal) => ("refused", Some(refusal.to_string())),
-            };
-            let fields = [("outcome", word.into()), ("error", Value::from(error))];
-            self.event("command.outcome", id, fields);
         }
-        result.unwrap_or_else(Reply::Refused)
     }
 
     /// Carries out a change of tasks, campaigns or opt-outs.

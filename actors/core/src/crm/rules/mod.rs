@@ -1,5 +1,6 @@
 //! CRM: the rules that `apply` runs.
 
+mod appointments;
 pub(crate) mod call_for_case;
 pub(crate) mod case_actions;
 pub(crate) mod case_calls;
@@ -23,3 +24,4 @@ pub(crate) mod outbox;
 pub(crate) mod records;
 pub(crate) mod segmentation;
 pub(crate) mod undo;
+mod visits;

@@ -48,6 +48,7 @@ impl State {
             queue: Some(queue.clone()),
             is_proven: false,
             notes: Vec::new(),
+            appointments: Vec::new(),
             remind_at: None,
             step_due: None,
             told_to: closed_at,

@@ -4,5 +4,6 @@ pub(crate) mod call_control;
 pub(crate) mod faq;
 pub(crate) mod help;
 pub mod outcomes;
+mod required_fields;
 pub(crate) mod unanswered;
 pub(crate) mod wrap_up;

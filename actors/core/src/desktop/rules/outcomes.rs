@@ -62,6 +62,10 @@ impl State {
             .map(|spec| spec.outcome)
             .or(spec.map(|spec| spec.outcome));
         let is_forced = rule == Some(OutcomeRule::Forced);
+        // The customer is on disk, so `settle_required_fields` removes those that are set.
+        let required = campaign
+            .map(|spec| &spec.required_fields)
+            .or(spec.map(|spec| &spec.required_fields));
         // Somebody who asked not to be shown is not shown here either.
         let other = Some(self.served_party(call)).filter(|other| !other.hidden);
         let number = other.as_ref().map(|other| match other.e164 {
@@ -77,6 +81,7 @@ impl State {
             ended_at: now,
             awaits_outcome: is_forced && has_outcomes && outcome.is_none(),
             outcome,
+            missing_fields: required.cloned().unwrap_or_default(),
             wraps_until: now.plus(wrap_ms),
             has_note: call.summary.note_of(&key.1).is_some(),
             task: task.cloned(),
@@ -189,12 +194,13 @@ impl State {
         if until > self.meta.now && agent.signed_in {
             agent.activity = AgentActivity::WrapUp(until);
             self.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+            self.mark_fields_pending(key);
         } else {
             self.record_missing_outcome(key);
         }
     }
 
-    /// Refuses an agent who would end the wrap-up without the outcome that the queue wants.
+    /// Refuses an agent who would end the wrap-up without a required outcome or customer field.
     pub(crate) fn check_can_end_wrap_up(&self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         let awaits = self
             .agents
@@ -205,7 +211,32 @@ impl State {
             let what = "the last call has no outcome yet: choose one first";
             return Err(Rejection::Conflict(what.to_owned()));
         }
-        Ok(())
+        self.check_required_fields(key)
+    }
+
+    pub(crate) fn check_required_fields(&self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
+        let missing = self
+            .agents
+            .get(key)
+            .map(AgentRow::missing_fields)
+            .unwrap_or_default();
+        if missing.is_empty() || matches!(self.batch.role, Some(Role::Supervisor | Role::Admin)) {
+            return Ok(());
+        }
+        Err(Rejection::FieldsMissing(missing.join(", ")))
+    }
+
+    /// Has an agent's required fields checked later in this command. The talk is copied, as another may replace it.
+    pub(crate) fn mark_fields_pending(&mut self, key: &TenantKey<AgentId>) {
+        let last = self
+            .agents
+            .get(key)
+            .and_then(|agent| agent.workplace.last.as_ref());
+        if let Some(last) = last.filter(|last| !last.missing_fields.is_empty()) {
+            self.batch
+                .required_fields
+                .insert((key.clone(), last.call), last.clone());
+        }
     }
 
     /// Ends the wrap-up of an agent. A pause that was to follow begins. Nothing changes if it is over: its time
@@ -227,6 +258,7 @@ impl State {
 
     /// If wrap-up has ended while an outcome was missing, the record says that none was given.
     pub(crate) fn record_missing_outcome(&mut self, key: &TenantKey<AgentId>) {
+        self.mark_fields_pending(key);
         self.mark_draft_pending(key);
         let agent = self.agents.get(key);
         let agent = agent.filter(|agent| !matches!(agent.activity, AgentActivity::WrapUp(_)));
@@ -257,7 +289,6 @@ impl State {
 
     /// An agent has an outcome for the last talk: wrap-up ends with its time, or now if that is over.
     fn note_outcome(&mut self, key: &TenantKey<AgentId>, call: CallId, name: &str) {
-        let now = self.meta.now;
         let Some(agent) = self.agents.get_mut(key) else {
             return;
         };
@@ -267,10 +298,31 @@ impl State {
         };
         last.outcome = Some(name.to_owned());
         let was_awaited = std::mem::take(&mut last.awaits_outcome);
-        let until = last.wraps_until;
-        if !was_awaited || !matches!(agent.activity, AgentActivity::WrapUp(_)) {
+        // Nobody can ask an answering machine.
+        if name == MACHINE_OUTCOME && !last.missing_fields.is_empty() {
+            last.missing_fields.clear();
+        } else if !was_awaited {
             return;
         }
+        self.resume_wrap_up_timer(key);
+    }
+
+    /// Returns to the normal wrap-up time once nothing required is missing.
+    pub(super) fn resume_wrap_up_timer(&mut self, key: &TenantKey<AgentId>) {
+        let now = self.meta.now;
+        let until = self
+            .agents
+            .get(key)
+            .filter(|agent| matches!(agent.activity, AgentActivity::WrapUp(_)))
+            .and_then(|agent| agent.workplace.last.as_ref())
+            .filter(|last| !last.is_incomplete())
+            .map(|last| last.wraps_until);
+        let Some(until) = until else {
+            return;
+        };
+        let Some(agent) = self.agents.get_mut(key) else {
+            return;
+        };
         if until > now {
             agent.activity = AgentActivity::WrapUp(until);
             self.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
@@ -644,7 +696,7 @@ impl State {
     }
 
     /// Writes something about a call: into its row, or into its record once that is written.
-    fn write_about(&mut self, id: CallId, entry: SummaryEntry) {
+    pub(super) fn write_about(&mut self, id: CallId, entry: SummaryEntry) {
         let is_live = self.calls.get(&id).is_some_and(|call| !call.recorded);
         if !is_live {
             self.batch.written_later.push((id, entry));

@@ -12,6 +12,7 @@ use crate::desktop::notes::{SummaryEntry, WrapUpSummary};
 use crate::desktop::rules::wrap_up::next_call::link_to_call;
 use crate::ids::TenantId;
 use crate::limits;
+use crate::outbound::dial_result::MACHINE_OUTCOME;
 use crate::ports::{Rows, Table};
 use crate::state::State;
 use crate::state::command::{Rejection, Reply, WrapUpSubmission};
@@ -96,6 +97,8 @@ impl State {
             let is_last = last.is_some_and(|last| last.call == end.call);
             if end.outcome.is_none() || !is_last {
                 self.check_can_end_wrap_up(&key)?;
+            } else if end.outcome.as_deref() != Some(MACHINE_OUTCOME) {
+                self.check_required_fields(&key)?;
             }
         }
         Ok(())

@@ -114,7 +114,7 @@ impl State {
         self.check_scope(spec)
     }
 
-    /// Checks that the agent, extension, client and queues of a token or user exist.
+    /// Checks that the agent, extension, client, teams and queues of a token or user exist.
     pub(crate) fn check_scope(&self, spec: &TokenSpec) -> Result<(), Rejection> {
         if spec.role == Role::Admin {
             return Ok(());
@@ -131,6 +131,9 @@ impl State {
             && !site.clients.contains_key(client)
         {
             return Err(Rejection::NotFound(format!("client {client}")));
+        }
+        if let Some(team) = spec.teams.iter().find(|team| !site.has_team(team)) {
+            return Err(Rejection::NotFound(format!("team {team}")));
         }
         // The API explains these, so only a concurrent site change gets here.
         if (spec.role == Role::User) != spec.extension.is_some() || !spec.has_owner_in(site) {

@@ -46,6 +46,15 @@ impl State {
         })
     }
 
+    /// A team lead's team whose name was reused after the grant.
+    pub fn lapsed_team<'u>(&self, user: &'u UserRow) -> Option<&'u crate::ids::TeamName> {
+        let tenures = self.tenures(&user.access.tenant);
+        user.access
+            .teams
+            .iter()
+            .find(|team| !tenures.has_holder_of(NameKind::Team, team.as_str(), user.grant_id()))
+    }
+
     /// True if the last administrator of the cluster or of a client would give up that role. Any other `author` is an
     /// administrator too, and remains one.
     pub fn is_admin_lockout(
@@ -287,7 +296,10 @@ impl State {
         if let Err(refusal) = self.check_user(&user) {
             return Reply::Refused(refusal);
         }
-        if user.access != old.access || self.lapsed_queue(old).is_some() {
+        if user.access != old.access
+            || self.lapsed_queue(old).is_some()
+            || self.lapsed_team(old).is_some()
+        {
             self.regrant_access(old, &mut user);
         }
         user.revision = self.mint_id();

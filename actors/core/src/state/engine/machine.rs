@@ -621,6 +621,7 @@ impl State {
         self.match_callees(rows);
         self.identify_customers(rows);
         self.request_screen_pops(rows);
+        self.settle_required_fields(rows);
         self.review_conversations(rows);
         self.assign_calls();
         if self.assign_silent_guests() {
@@ -632,6 +633,10 @@ impl State {
             if !self.route_conversations(rows) && !reviewed {
                 break;
             }
+            self.assign_calls();
+        }
+        // Assignments can end calls too.
+        if self.settle_required_fields(rows) {
             self.assign_calls();
         }
         self.enrich_callback_calls(rows);

@@ -111,6 +111,9 @@ pub(crate) struct Batch {
     /// Cases that the command being applied has to look at.
     pub(crate) cases: PendingCaseWork,
     pub(crate) case_actions: crate::crm::rules::case_triggers::TriggeredActions,
+    /// Talks whose required customer fields the command being applied has to check.
+    pub(crate) required_fields:
+        BTreeMap<(TenantKey<AgentId>, CallId), crate::desktop::session::LastTalk>,
     /// Customers to whom something has happened, and how the numbers of their standings have changed.
     pub(crate) touched: DirtyCustomers,
     /// Waiting calls of which a deadline has passed: those of silent strangers are looked at.

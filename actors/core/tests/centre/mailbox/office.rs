@@ -375,6 +375,7 @@ fn add_portal_user(world: &mut World, name: &str) {
         queues: [].into(),
         hash: [1; 32],
         client: None,
+        teams: [].into(),
         is_client_admin: false,
         extension: Some("1002".into()),
     };

@@ -1,5 +1,6 @@
 //! CRM: customers, records, cases and imports.
 
+mod appointments;
 pub mod batch_import;
 pub mod cases;
 pub mod connector_test;
@@ -14,12 +15,19 @@ pub mod merge;
 pub mod records;
 pub mod segments;
 pub mod sync;
+mod visits;
 pub mod write_back;
 
 routes! {
     product_search => leads::products,
     customer_list => customer_list::list,
     customer_show => customers::card,
+    customer_visit => visits::record,
+    station_list => appointments::stations,
+    station_slots => appointments::slots,
+    appointment_list => appointments::list,
+    appointment_book => appointments::book,
+    appointment_edit => appointments::edit,
     customer_create => customers::create,
     customer_replace => customers::put,
     customer_edit => customers::patch,

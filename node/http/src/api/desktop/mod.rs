@@ -3,10 +3,12 @@
 pub mod current_customer;
 pub mod faq;
 pub mod lists;
+mod required_fields;
 pub mod screen_pop;
 pub mod session;
 
 routes! {
+    agent_skip_fields => required_fields::skip,
     agent_desk => session::desk,
     portal_show => lists::portal,
     agent_directory => lists::directory,

@@ -8,6 +8,7 @@ use strowger_core::call::cdr::CdrDirection;
 use strowger_core::conversation::MessageStatus;
 use strowger_core::crm::Direction;
 use strowger_core::crm::case::CaseState;
+use strowger_core::crm::case::appointment::AppointmentState;
 use strowger_core::operations::job::JobState;
 use strowger_core::outbound::task::TaskState;
 use strowger_core::quality::ReviewState;
@@ -24,6 +25,8 @@ fn enums() -> Vec<(&'static str, String, &'static str)> {
         ("AdherenceStatus", "adherent absent unavailable unscheduled off".into(), "Adherence.status"),
         ("AgentState", AgentState::ALL.map(AgentState::as_str).join(" "),
             "Agent BoardAgent BoardCaller.agent_state Desk Adherence ReplayAgent AgentStateEvent"),
+        ("AppointmentState", AppointmentState::ALL.map(AppointmentState::as_str).join(" "),
+            "Appointment AppointmentEdit /v1/appointments"),
         ("CaNodeState", "current behind renewed unreachable".into(), "CaNode"),
         ("CallbackState", "waiting closed offered dialling resting suspended".into(), "Callback"),
         ("CampaignState", "calling paused closed later over".into(), "Campaign"),
@@ -39,7 +42,7 @@ fn enums() -> Vec<(&'static str, String, &'static str)> {
         ("DeskCallState", "offered ringing talking held consulting wrap_up".into(), "DeskCall"),
         ("DestinationState", TrunkReachability::ALL.map(TrunkReachability::as_str).join(" "), "Destination"),
         ("Direction", Direction::ALL.map(Direction::as_str).join(" "),
-            "Conversation.direction Interaction.direction DeskCall.direction Fax.direction Leg.direction"),
+            "Conversation.direction Interaction.direction DeskCall.direction Fax.direction Leg.direction NewVisit.direction"),
         ("Disposition", Disposition::ALL.map(Disposition::as_str).join(" "), "*.disposition"),
         ("ErasureState", "waits goes_on gone confirmed".into(), "Erasure"),
         ("FaxState", MessageStatus::ALL.map(MessageStatus::as_str).join(" ") + " partial", "Fax"),

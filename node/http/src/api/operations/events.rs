@@ -138,7 +138,7 @@ impl Place {
         let (most, kept) = match bearer.role {
             Role::Admin => (limits::EVENT_READERS_MAX, 0),
             // One token cannot keep the others out.
-            Role::Supervisor | Role::Agent | Role::Reader | Role::User => {
+            Role::Supervisor | Role::Agent | Role::Reader | Role::User | Role::Auditor => {
                 (limits::EVENT_READERS_PER_TOKEN, limits::EVENT_READERS_KEPT)
             }
         };

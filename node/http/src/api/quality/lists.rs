@@ -170,7 +170,10 @@ pub async fn quality_context(reader: Reader) -> Result<Json<api::QualityContext>
         .iter()
         .filter(|(_, card)| match &reader.scope {
             AccessScope::Everything => true,
-            AccessScope::Queues(queues, _) => queues
+            AccessScope::Queues(queues, _) => reader
+                .scope
+                .teams()
+                .map_or(queues, |teams| &teams.served)
                 .iter()
                 .any(|queue| card.applies_to(site.client_of_queue(queue))),
             AccessScope::Client(part) => card.applies_to(Some(&part.name)),

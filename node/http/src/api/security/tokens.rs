@@ -6,9 +6,9 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::ids::{AgentId, ClientName, Extension, QueueName, TenantId};
+use strowger_core::ids::{AgentId, ClientName, Extension, QueueName, TeamName, TenantId};
 use strowger_core::limits::{DAY_MS, TOKEN_MS_MAX};
-use strowger_core::security::access::{Author, Role, TokenOptions, TokenRow, TokenSpec};
+use strowger_core::security::access::{Author, Role, TEAM_LEAD, TokenOptions, TokenRow, TokenSpec};
 use strowger_core::state::command::{Command, Reply};
 use strowger_core::time::TimeMs;
 use strowger_platform::bootstrap;
@@ -107,10 +107,20 @@ pub(crate) fn token_spec(
     secret: &str,
     next: &str,
 ) -> Result<TokenSpec, ApiError> {
-    let role = Role::from_name(&wish.role).ok_or_else(|| {
-        let what = format!("invalid role \"{}\"", wish.role);
-        ApiError::bad_request(what, "use admin, supervisor, agent, reader or user")
-    })?;
+    let is_team_lead = wish.role == TEAM_LEAD;
+    let role = Role::from_name(&wish.role)
+        .or(is_team_lead.then_some(Role::Supervisor))
+        .ok_or_else(|| {
+            let what = format!("invalid role \"{}\"", wish.role);
+            ApiError::bad_request(
+                what,
+                "use admin, supervisor, team_lead, agent, reader, auditor or user",
+            )
+        })?;
+    if is_team_lead == wish.teams.is_empty() {
+        let what = "the role team_lead needs a team, and no other role takes one";
+        return Err(ApiError::bad_request(what, next));
+    }
     if (role == Role::User) != wish.extension.is_some() {
         let what = "the role user needs an extension, and no other role takes one";
         return Err(ApiError::bad_request(what, next));
@@ -130,6 +140,7 @@ pub(crate) fn token_spec(
         },
         agent: wish.agent.map(AgentId::from),
         queues: wish.queues.into_iter().map(QueueName::from).collect(),
+        teams: wish.teams.into_iter().map(TeamName::from).collect(),
         hash: secret_hash(secret),
         client,
         is_client_admin,
@@ -155,6 +166,7 @@ fn shown(row: &TokenRow) -> api::Token {
         tenant: spec.tenant.to_string(),
         agent: spec.agent.as_ref().map(ToString::to_string),
         extension: spec.extension.as_ref().map(ToString::to_string),
+        teams: spec.teams.iter().map(ToString::to_string).collect(),
         queues: spec.queues.iter().map(ToString::to_string).collect(),
         client: spec.client.as_ref().map(ToString::to_string),
         created_at: row.created_at.rfc3339(),

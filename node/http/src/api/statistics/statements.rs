@@ -30,7 +30,8 @@ fn statement_language(query: &StatementQuery, usual: Language) -> Result<Languag
 /// readers such as a wallboard that everybody passes.
 pub(crate) fn sees_costs() -> bool {
     Principal::current().is_ok_and(|bearer| {
-        bearer.scope.is_unrestricted() && matches!(bearer.role, Role::Admin | Role::Supervisor)
+        bearer.scope.is_unrestricted()
+            && matches!(bearer.role, Role::Admin | Role::Supervisor | Role::Auditor)
     })
 }
 

@@ -111,6 +111,8 @@ impl AccessScope {
                 let staff = staff.map(|(id, _)| CaseOwner::Agent(id.clone()));
                 let own = queues.iter().cloned().map(CaseOwner::Queue);
                 seen.owners.extend(own.chain(staff));
+                let teams = self.teams().into_iter().flat_map(|teams| &teams.names);
+                seen.owners.extend(teams.cloned().map(CaseOwner::Team));
                 seen.queues.clone_from(queues);
             }
         }

@@ -35,6 +35,7 @@ impl AccessScope {
         match self {
             Self::Extension(_) => false,
             Self::Agent(own, _) => field("agent") == Some(own.as_str()),
+            Self::Queues(..) if field("agent").is_some_and(|agent| self.leads(agent)) => true,
             Self::Everything | Self::Queues(..) => field("queue").is_some_and(has_queue),
             Self::Client(part) => {
                 let open = entity

@@ -37,6 +37,8 @@ pub struct HistoryAccess {
     reversals: Vec<ClockReversal>,
     /// The id of the token, or the grant id of a session's user.
     pub(super) issued: u64,
+    /// The teams of a team lead.
+    pub(super) teams: Option<super::LedTeams>,
     /// The client that controls an agent's login.
     employer: Option<ClientName>,
     /// Those who could have used an agent's login from this id on. Older rows must be in their scope too.

@@ -12,6 +12,7 @@ mod history;
 mod queue_history;
 mod reviews;
 mod row_filter;
+mod teams;
 mod withheld;
 
 use std::collections::BTreeSet;
@@ -43,6 +44,7 @@ pub use self::cases::{CaseScope, current_customer};
 pub use self::conversations::customers_in_inbox;
 pub use self::extension::ExtensionScope;
 pub use self::history::{HistoryAccess, event_id};
+pub use self::teams::LedTeams;
 pub use self::withheld::{ANONYMOUS, WithheldNumbers};
 
 /// The things that a token sees.
@@ -51,7 +53,7 @@ pub enum AccessScope {
     /// Everything.
     #[default]
     Everything,
-    /// These queues, with their agents, calls, records and figures.
+    /// These queues, with their agents, calls, records and figures. A team lead has [`LedTeams`] instead.
     Queues(BTreeSet<QueueName>, Arc<HistoryAccess>),
     /// This client company: its queues, calls, records, recordings and figures. Whatever belongs to
     /// another one in part is hidden: a call that was passed on there, and agents who serve both.
@@ -129,6 +131,9 @@ impl AccessScope {
         match (&spec.agent, &spec.client) {
             (Some(agent), _) => Self::agent_scope(state, agent, token),
             (None, Some(client)) => Self::client_scope(state, client, spec.is_client_admin),
+            (None, None) if !spec.teams.is_empty() => {
+                Self::team_scope(state, &spec.teams, history::issue_id(state, token))
+            }
             (None, None) if spec.queues.is_empty() => Self::Everything,
             (None, None) => Self::queue_scope(state, &spec.queues, history::issue_id(state, token)),
         }
@@ -139,7 +144,10 @@ impl AccessScope {
         match self {
             Self::Client(part) => *self = Self::client_scope(state, &part.name, part.is_admin),
             Self::Queues(queues, history) => {
-                *self = Self::queue_scope(state, queues, history.issued)
+                *self = match &history.teams {
+                    Some(teams) => Self::team_scope(state, &teams.names, history.issued),
+                    None => Self::queue_scope(state, queues, history.issued),
+                }
             }
             // The token of a replaced agent is revoked.
             Self::Everything | Self::Agent(..) | Self::Extension(_) => {}
@@ -263,6 +271,7 @@ impl AccessScope {
             StatsGrouping::Client if self.is_client_scope() => {
                 matches!(self, Self::Client(part) if part.name.as_str() == name)
             }
+            StatsGrouping::Team if self.leads_team(name) => true,
             StatsGrouping::Client
             | StatsGrouping::Team
             | StatsGrouping::Tier
@@ -349,6 +358,9 @@ impl AccessScope {
     fn sees_attributed(&self, id: u64, attribution: Attribution<'_>) -> bool {
         match self {
             Self::Everything => true,
+            Self::Queues(..) if self.teams().is_some() => {
+                attribution.agents().any(|agent| self.leads_at(agent, id))
+            }
             Self::Queues(..) => attribution.queues().any(|queue| self.had_queue(queue, id)),
             Self::Client(part) => {
                 part.owned_row(id, attribution.client, attribution.routed_queues())
@@ -373,6 +385,12 @@ impl AccessScope {
         match self {
             _ if row.is_message => false,
             Self::Everything => true,
+            Self::Queues(..) if self.teams().is_some() => {
+                attribution.agents().next().is_some()
+                    && attribution
+                        .agents()
+                        .all(|agent| self.leads_at(agent, row.call.0))
+            }
             Self::Queues(..) => {
                 attribution.queue().is_some()
                     && attribution
@@ -400,6 +418,7 @@ impl AccessScope {
     ) -> bool {
         match self {
             Self::Everything => true,
+            Self::Queues(..) if self.leads_at(&training.agent, call.0) => true,
             Self::Queues(..) => training
                 .queues
                 .iter()
@@ -468,7 +487,10 @@ impl AccessScope {
         let mut queues = spec.queues.iter();
         match self {
             Self::Client(part) => !spec.queues.is_empty() && spec.queues.is_subset(&part.queues),
-            _ => queues.any(|queue| self.has_queue(queue)),
+            _ => {
+                queues.any(|queue| self.has_queue(queue))
+                    || spec.team.iter().any(|team| self.leads_team(team.as_str()))
+            }
         }
     }
 
@@ -482,6 +504,11 @@ impl AccessScope {
         }
         let Self::Agent(own, _) = self else {
             let attribution = state.live_attribution(call);
+            if self.teams().is_some() {
+                let handler = call.agent.as_ref().or(attribution.agents().last());
+                return !call.is_waiting()
+                    && handler.is_some_and(|agent| self.leads(agent.as_str()));
+            }
             if let Self::Client(part) = self {
                 return part.has(attribution.client, attribution.routed_queues());
             }
@@ -705,7 +732,9 @@ impl EventScopeFilter {
         let agent = match scope {
             _ if event.kind.starts_with("command.") => return id >= self.author_since,
             AccessScope::Agent(own, _) => Some(own.as_str()),
-            _ if event.kind.starts_with("training.") => text("agent"),
+            _ if event.kind.starts_with("training.") || scope.teams().is_some() && !is_of_agent => {
+                text("agent")
+            }
             _ => is_of_agent.then_some(event.entity.as_str()),
         };
         let is_sponsors = |sponsor: &AccessScope| {
@@ -771,6 +800,7 @@ impl EventScopeFilter {
             "call" | "callback" => {
                 let named = match self.scope {
                     AccessScope::Agent(..) => field("agent").map(ScopedResource::Agent),
+                    _ if self.scope.teams().is_some() => field("agent").map(ScopedResource::Agent),
                     _ => field("queue").map(ScopedResource::Queue),
                 };
                 let named = named.map(|thing| self.scope.sees(state, thing));
@@ -795,8 +825,10 @@ impl EventScopeFilter {
         // A callback has the id of the call in which it was asked for.
         let family = event.kind.split('.').next().unwrap_or_default();
         let key = format!("{family} {}", event.entity);
-        // A call that was passed on to another client company is not seen any more.
-        let is_gone = self.scope.is_client_scope() && call.is_some() && !is_live;
+        // A call that was passed on to another client or team is not seen any more.
+        let is_confined =
+            self.scope.is_client_scope() || self.scope.teams().is_some() && named.is_none();
+        let is_gone = is_confined && call.is_some() && !is_live;
         let is_seen = !is_gone && named.unwrap_or(is_live || self.calls.contains(&key));
         let is_over = match event.kind.as_str() {
             "call.missed" => named == Some(true),

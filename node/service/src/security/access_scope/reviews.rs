@@ -19,7 +19,8 @@ impl Principal {
 
     /// True if a review is not hidden. Agents and readers see only published ones.
     pub fn sees_review(&self, row: &ReviewRow) -> bool {
-        self.scope.sees_work(&row.work) && (self.is_reviewer() || row.state.is_published())
+        self.scope.sees_work(&row.work)
+            && (self.is_reviewer() || self.role == Role::Auditor || row.state.is_published())
     }
 }
 
@@ -29,6 +30,7 @@ impl AccessScope {
         let (id, client) = (work.contact.number(), work.client.as_ref());
         match self {
             Self::Everything => true,
+            Self::Queues(..) if self.leads_at(&work.agent, id) => true,
             Self::Queues(..) => work
                 .queue
                 .iter()
@@ -47,6 +49,7 @@ impl AccessScope {
         // The first check saves reading the reviews of other scopes.
         let may_see = match self {
             Self::Everything => return true,
+            Self::Queues(..) if self.leads(score.agent.as_str()) => true,
             Self::Queues(..) => score.queue.iter().any(|queue| self.has_queue(queue)),
             Self::Client(part) => score.client.as_ref() == Some(&part.name),
             Self::Extension(_) => false,
@@ -59,6 +62,7 @@ impl AccessScope {
         let client = score.client.as_ref();
         match self {
             Self::Everything => true,
+            Self::Queues(..) if self.leads_at(&score.agent, id) => true,
             Self::Queues(..) => score.queue.iter().any(|queue| self.had_queue(queue, id)),
             Self::Client(part) => part.owned_row(id, client, std::iter::empty()),
             Self::Extension(_) => false,
@@ -72,6 +76,7 @@ impl AccessScope {
     pub(super) fn sees_review_event<'t>(&self, field: impl Fn(&str) -> Option<&'t str>) -> bool {
         match self {
             Self::Everything => true,
+            Self::Queues(..) if field("agent").is_some_and(|agent| self.leads(agent)) => true,
             Self::Queues(queues, _) => {
                 field("queue").is_some_and(|queue| queues.contains(&QueueName::from(queue)))
             }

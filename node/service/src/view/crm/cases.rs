@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use strowger_api as api;
 use strowger_core::crm::Case;
+use strowger_core::crm::case::appointment::Appointment;
 use strowger_core::crm::case::{CaseCount, CaseList, CaseSearch, CaseSpec, CountBy, find_cases};
 use strowger_core::crm::case_sum::CaseSumRow;
 use strowger_core::crm::record::read_record;
@@ -72,6 +73,11 @@ pub fn listed_case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
         client: content.client.as_ref().map(ToString::to_string),
         queue: row.queue.as_ref().map(ToString::to_string),
         calls: row.calls.iter().map(ToString::to_string).collect(),
+        appointments: row
+            .appointments
+            .iter()
+            .map(|one| appointment(row, one))
+            .collect(),
         fields: content.fields.clone(),
         notes: Vec::new(),
         actions: Vec::new(),
@@ -81,6 +87,20 @@ pub fn listed_case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
         reopened: row.reopened.into(),
         version: row.version,
         by: row.written_by.label(),
+    }
+}
+
+pub(crate) fn appointment(case: &Case, row: &Appointment) -> api::Appointment {
+    api::Appointment {
+        case: case.id.to_string(),
+        customer: case.content.customer.as_ref().map(ToString::to_string),
+        station: row.station.clone(),
+        start_at: row.start.rfc3339(),
+        end_at: row.end.rfc3339(),
+        local_start: row.local_start.clone(),
+        state: row.state.as_str().to_owned(),
+        remind_at: row.remind_at.map(TimeMs::rfc3339),
+        rescheduled: row.rescheduled,
     }
 }
 

@@ -7,6 +7,7 @@ mod campaign_lead;
 pub(crate) mod card;
 pub(crate) mod current_customer;
 pub(crate) mod portal;
+mod required_fields;
 pub mod screen_pop;
 pub(crate) mod secure_dtmf;
 
@@ -248,7 +249,8 @@ fn without_call(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> ap
             .iter()
             .map(|pause| pause.reason.clone())
             .collect(),
-        wrap_up: wrap_up(agent),
+        wrap_up: wrap_up(site, agent),
+        has_stations: !site.records.stations.is_empty(),
         unanswered: agent_activity::unanswered(agent, now),
         last_caller: agent.workplace.last.as_ref().and_then(last_caller),
         messages: messages(agent),
@@ -300,16 +302,17 @@ fn queues(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> Vec<api:
     own.map(queue).collect()
 }
 
-fn wrap_up(agent: &AgentRow) -> Option<api::DeskWrapUp> {
+fn wrap_up(site: &Site, agent: &AgentRow) -> Option<api::DeskWrapUp> {
     let AgentActivity::WrapUp(until) = agent.activity else {
         return None;
     };
     let last = agent.workplace.last.as_ref();
-    let awaits = last.filter(|last| last.awaits_outcome);
+    let awaits = last.filter(|last| last.is_incomplete());
     Some(api::DeskWrapUp {
         call: last.map(|last| last.call.to_string()).unwrap_or_default(),
         ends_at: awaits.map_or(until, |last| last.wraps_until).rfc3339(),
-        awaits_outcome: awaits.is_some(),
+        awaits_outcome: agent.awaits_outcome(),
+        missing_fields: required_fields::missing(site, last),
         outcome: last.and_then(|last| last.outcome.clone()),
         note: None,
     })
@@ -627,6 +630,7 @@ pub(super) fn summary(row: &WrapUpSummary) -> api::CallSummary {
         notes: notes(row, |_| true),
         script: Some(row.joined_script_paths()).filter(|ways| !ways.is_empty()),
         scripts: script_paths(row, |_| true),
+        skipped_fields: required_fields::skipped(row),
         secrets: secure_dtmf::capture_results(row),
     }
 }
@@ -694,9 +698,11 @@ fn can(
     if shown == AgentState::Paused || agent.next_pause().is_some() {
         can.push("agent_ready");
     }
-    if let Some(wrap_up) = wrap_up {
+    let may_finish =
+        wrap_up.is_some_and(|one| !one.awaits_outcome && one.missing_fields.is_empty());
+    if wrap_up.is_some() {
         can.push("wrap_up_more");
-        can.extend((!wrap_up.awaits_outcome).then_some("wrap_up_done"));
+        can.extend(may_finish.then_some("wrap_up_done"));
     }
     if let Some((state, call, leg)) = own {
         can.extend(in_call(state, call, leg));
@@ -706,7 +712,7 @@ fn can(
         can.extend(CALLS_OUT);
         let mut has_tasks = desk.tasks.campaigns.iter();
         let has_tasks = has_tasks.any(|one| one.calling && one.left > 0);
-        let is_free = shown == AgentState::Ready || wrap_up.is_some_and(|one| !one.awaits_outcome);
+        let is_free = shown == AgentState::Ready || may_finish;
         let may_call = has_tasks && is_free && desk.tasks.callers_first == 0;
         can.extend(may_call.then_some("task_next"));
     }

@@ -98,7 +98,7 @@ async fn home(Bypass(context): Bypass, headers: HeaderMap) -> Redirect {
         Some(Role::Agent) => "/agent",
         Some(Role::User) => "/portal",
         Some(Role::Reader) => "/wall",
-        Some(Role::Admin | Role::Supervisor) => "/account",
+        Some(Role::Admin | Role::Supervisor | Role::Auditor) => "/account",
     })
 }
 

@@ -12,7 +12,7 @@ use strowger_api as api;
 use strowger_api::ops::UserPrecondition;
 use strowger_core::ids::TenantId;
 use strowger_core::limits::TOKEN_NAME_BYTES;
-use strowger_core::security::access::{ADMIN, Role, TokenSpec};
+use strowger_core::security::access::{ADMIN, Role, TEAM_LEAD, TokenSpec};
 use strowger_core::security::user::{Credential, INVITATION_MS, NewUser, UserChange, UserRow};
 use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
@@ -69,6 +69,7 @@ pub(super) fn view(user: &UserRow, sessions: u64, now: TimeMs) -> api::User {
         role: access.role_name().to_owned(),
         agent: access.agent.as_ref().map(ToString::to_string),
         extension: access.extension.as_ref().map(ToString::to_string),
+        teams: access.teams.iter().map(ToString::to_string).collect(),
         queues: access.queues.iter().map(ToString::to_string).collect(),
         client: access.client.as_ref().map(ToString::to_string),
         login: login.to_owned(),
@@ -163,6 +164,10 @@ fn merge(old: api::User, edit: api::UserEdit) -> api::NewUser {
         agent: pick(edit.agent, old.agent, is(Role::Agent)),
         agent_number: pick(edit.agent_number, old.agent_number, is(Role::Agent)),
         extension: pick(edit.extension, old.extension, is(Role::User)),
+        teams: edit
+            .teams
+            .or((role == TEAM_LEAD).then_some(old.teams))
+            .unwrap_or_default(),
         queues: edit
             .queues
             .or(keeps_queues.then_some(old.queues))
@@ -179,6 +184,7 @@ fn describe(access: &TokenSpec) -> String {
     words.extend(access.extension.iter().map(ToString::to_string));
     words.extend(access.client.iter().map(|name| format!("client:{name}")));
     words.extend(access.queues.iter().map(|name| format!("queue:{name}")));
+    words.extend(access.teams.iter().map(|name| format!("team:{name}")));
     words.join(" ")
 }
 
@@ -219,6 +225,7 @@ fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<New
         name,
         agent: request.agent.or(is_agent.then_some(request.name)),
         extension: request.extension,
+        teams: request.teams,
         queues: request.queues,
         client: request.client,
         ..api::TokenRequest::default()

@@ -1,0 +1,73 @@
+//! The scope of a team lead: the present members of some teams, and their work.
+//!
+//! It is a queue scope without queues, so a rule that does not know teams hides its rows.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use strowger_core::ids::{AgentId, QueueName, TeamName};
+use strowger_core::security::tenure::NameKind;
+use strowger_core::state::State;
+
+use super::{AccessScope, HistoryAccess};
+
+/// The teams of a team lead.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct LedTeams {
+    /// Their names.
+    pub names: BTreeSet<TeamName>,
+    /// Their members.
+    pub agents: BTreeSet<AgentId>,
+    /// The queues that the members serve. They select scorecards, stations and FAQ, and are not in scope themselves.
+    pub served: BTreeSet<QueueName>,
+}
+
+impl AccessScope {
+    /// The scope of teams that were granted at id `issued`, without names that were reused since.
+    pub(super) fn team_scope(state: &State, granted: &BTreeSet<TeamName>, issued: u64) -> Self {
+        let mut teams = LedTeams::default();
+        if let Some(row) = state.first_site() {
+            teams.names.clone_from(granted);
+            teams.names.retain(|team| {
+                row.tenures
+                    .has_holder_of(NameKind::Team, team.as_str(), issued)
+            });
+            for (id, spec) in &row.site.agents {
+                if spec
+                    .team
+                    .as_ref()
+                    .is_some_and(|team| teams.names.contains(team))
+                {
+                    teams.agents.insert(id.clone());
+                    teams.served.extend(spec.queues.iter().cloned());
+                }
+            }
+        }
+        let mut history = HistoryAccess::new(state);
+        (history.issued, history.teams) = (issued, Some(teams));
+        Self::Queues(BTreeSet::new(), Arc::new(history))
+    }
+
+    /// `Some` for a team lead.
+    pub fn teams(&self) -> Option<&LedTeams> {
+        match self {
+            Self::Queues(_, history) => history.teams.as_ref(),
+            Self::Everything | Self::Client(_) | Self::Agent(..) | Self::Extension(_) => None,
+        }
+    }
+
+    pub(super) fn leads_team(&self, team: &str) -> bool {
+        self.teams()
+            .is_some_and(|teams| teams.names.contains(&TeamName::from(team)))
+    }
+
+    pub(super) fn leads(&self, agent: &str) -> bool {
+        self.teams()
+            .is_some_and(|teams| teams.agents.contains(&AgentId::from(agent)))
+    }
+
+    /// True if the row with this id names a member, rather than an earlier holder of that agent id.
+    pub(super) fn leads_at(&self, agent: &AgentId, id: u64) -> bool {
+        self.leads(agent.as_str()) && self.sees_name_at(NameKind::Agent, agent.as_str(), id)
+    }
+}

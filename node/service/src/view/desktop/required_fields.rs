@@ -1,0 +1,39 @@
+//! Required customer fields that are missing in wrap-up, or were skipped.
+
+use strowger_api as api;
+use strowger_core::crm::field::{FieldType, find_spec};
+use strowger_core::desktop::notes::WrapUpSummary;
+use strowger_core::desktop::session::LastTalk;
+use strowger_core::site::Site;
+
+pub(super) fn missing(site: &Site, last: Option<&LastTalk>) -> Vec<api::RequiredField> {
+    let Some(last) = last else {
+        return Vec::new();
+    };
+    let field = |name: &String| {
+        let spec = find_spec(&site.records.customer_fields, name);
+        api::RequiredField {
+            name: name.clone(),
+            title: spec.map_or(name, |spec| &spec.title).clone(),
+            choices: match spec.map(|spec| &spec.form) {
+                Some(FieldType::Choice(choices)) => choices.clone(),
+                Some(FieldType::Yes) => vec!["yes".to_owned(), "no".to_owned()],
+                _ => Vec::new(),
+            },
+            editable: last.customer.is_some() && spec.is_some_and(|spec| spec.key),
+        }
+    };
+    last.missing_fields.iter().map(field).collect()
+}
+
+pub(super) fn skipped(summary: &WrapUpSummary) -> Vec<api::SkippedFields> {
+    summary
+        .skipped_fields
+        .iter()
+        .map(|one| api::SkippedFields {
+            agent: one.agent.to_string(),
+            fields: one.fields.clone(),
+            reason: one.reason.as_str().to_owned(),
+        })
+        .collect()
+}
