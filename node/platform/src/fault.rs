@@ -590,6 +590,8 @@ fn exit_of(code: &str) -> Exit {
         | code::BACKUP_ARCHIVE_DAMAGED
         | code::BACKUP_FORMAT
         | code::REHEARSAL_INPUT
+        | code::CASE_ACTION_LOOP
+        | code::SCRIPT_PINNED
         | code::DEMO_SITE => Exit::InvalidFile,
         code::BACKUP_ARCHIVE_UNREACHABLE => Exit::Unreachable,
         code::USAGE => Exit::Usage,

@@ -183,7 +183,9 @@ impl ApiError {
             code::MESSAGE_LIMIT => StatusCode::PAYLOAD_TOO_LARGE,
             code::SITE_ADDRESS => StatusCode::UNPROCESSABLE_ENTITY,
             code::SHORT_HISTORY | code::NAME_HAS_DATA => StatusCode::CONFLICT,
-            code::INVALID_SHIFT => StatusCode::UNPROCESSABLE_ENTITY,
+            code::INVALID_SHIFT | code::CASE_ACTION_LOOP | code::SCRIPT_PINNED => {
+                StatusCode::UNPROCESSABLE_ENTITY
+            }
             code::QUERY_INVALID | code::UNKNOWN_INPUT => StatusCode::BAD_REQUEST,
             code::QUERY_LIMIT => StatusCode::UNPROCESSABLE_ENTITY,
             code::QUERY_UNAVAILABLE => StatusCode::SERVICE_UNAVAILABLE,

@@ -258,7 +258,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::text(
         "script",
         "\"order\"",
-        "agent script (`[[script]]`) shown during the call",
+        "agent script (`[[script]]`) shown during the call; `NAME@VERSION` pins a version",
         |reading, campaign, text| {
             let known = reading.read.site.workplace.guides.keys();
             let known = known.map(String::as_str);

@@ -188,6 +188,9 @@ fn every_template_applies_and_passes_its_flow_tests() {
         "billing",
         "collections",
         "surveys",
+        "appliance-repair",
+        "insurance-claim",
+        "utility-outage",
     ] {
         cli.ok(&format!(
             "site new {template}.toml --template {template} --queue 客服"

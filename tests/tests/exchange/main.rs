@@ -27,6 +27,7 @@ mod callback;
 mod cards;
 mod carrier;
 mod carrier_interop;
+mod case_actions;
 mod centre;
 mod chaos;
 mod chat;

@@ -20,6 +20,7 @@ mod callback_hours;
 mod calls;
 mod campaign_billing;
 mod carrier;
+mod case_actions;
 mod case_calls;
 mod cases;
 mod claims;

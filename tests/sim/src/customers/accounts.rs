@@ -163,6 +163,7 @@ impl<'w> Accounts<'w> {
         self.task_lists().map_err(|why| ("task-lists", why))?;
         super::leads::check_lists(&self.tasks, self.state).map_err(|why| ("task-lists", why))?;
         self.cases().map_err(|why| ("cases", why))?;
+        super::case_actions::check(self.disk, &self.cases).map_err(|why| ("case-actions", why))?;
         self.case_sums().map_err(|why| ("case-sums", why))?;
         self.standings().map_err(|why| ("standings", why))?;
         if is_over {

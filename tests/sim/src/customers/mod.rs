@@ -14,6 +14,7 @@
 pub mod accounts;
 mod attribution;
 pub mod books;
+pub mod case_actions;
 pub mod imports;
 pub mod leads;
 pub mod site;

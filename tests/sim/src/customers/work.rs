@@ -123,6 +123,12 @@ fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
     if state.has_level(3) && world.chance.once_in(150) {
         return leads::manage(world, state).map(CrmChange::Task).map(of_crm);
     }
+    if state.has_level(3)
+        && world.chance.once_in(100)
+        && let Some(command) = super::case_actions::work(world, node)
+    {
+        return Some(command);
+    }
     let change = match world.chance.within(0, 99) {
         0..=19 if world.plan.channels => {
             Some(CrmChange::Task(add_task(world, state, site::PREDICTIVE)))

@@ -23,6 +23,13 @@ pub enum Template {
     Collections,
     /// Market research and satisfaction surveys
     Surveys,
+    /// Appliance repair with appointments, spare parts and a survey
+    #[value(alias = "repair")]
+    ApplianceRepair,
+    /// Insurance claims with a loss adjuster's appointment
+    InsuranceClaim,
+    /// Utility outage reports with restoration calls
+    UtilityOutage,
 }
 
 impl Template {
@@ -35,6 +42,9 @@ impl Template {
             Self::Billing => include_str!("templates/billing.toml"),
             Self::Collections => include_str!("templates/collections.toml"),
             Self::Surveys => include_str!("templates/surveys.toml"),
+            Self::ApplianceRepair => include_str!("templates/appliance-repair.toml"),
+            Self::InsuranceClaim => include_str!("templates/insurance-claim.toml"),
+            Self::UtilityOutage => include_str!("templates/utility-outage.toml"),
         };
         format!("{own}\n{}", include_str!("templates/common.toml")).replace("$queue", &plan.queue)
     }

@@ -1,0 +1,254 @@
+//! Case actions run once, fail visibly, and stay quiet in imports and restores.
+
+use strowger_core::conversation::{Medium, MessageId, read};
+use strowger_core::crm::case::{
+    ActionResult, ActionRun, CaseAction, CaseEdit, CaseEffect, CaseOwner, CaseSpec, CaseState,
+    CaseTrigger, NewCase, SlaDuration,
+};
+use strowger_core::ids::{AccountId, CaseId};
+use strowger_core::operations::job::{Job, JobChange, JobState, JobStatus};
+use strowger_core::operations::rules::restore_hold::restore_commands;
+use strowger_core::site::{AccountSpec, WebhookSpec};
+use strowger_core::state::command::{Command, CrmChange, Rejection, Reply};
+use strowger_core::time::TimeMs;
+
+use crate::cases::{case, edit, for_lee, open, turn};
+use crate::crm::{LEE, crm, profile, put};
+use crate::harness::World;
+use crate::tasks::{check_counts, world_with};
+
+const HOUR: u64 = 3_600_000;
+
+fn world(actions: Vec<CaseAction>) -> World {
+    let mut world = world_with(|site, _| {
+        let spec = CaseSpec {
+            due: Some(SlaDuration::hours(1)),
+            campaign: Some("check".into()),
+            actions,
+            ..CaseSpec::default()
+        };
+        site.records.cases.insert("repair".into(), spec);
+        let account = AccountSpec {
+            queue: "support".into(),
+            ..AccountSpec::new(Medium::Sms)
+        };
+        site.accounts
+            .insert(AccountId::new(Medium::Sms, "main"), account);
+        site.webhooks.insert(
+            "acme".into(),
+            WebhookSpec {
+                client: Some("acme".into()),
+                ..WebhookSpec::default()
+            },
+        );
+    });
+    put(&mut world, profile("lee", &[LEE]));
+    world
+}
+
+fn action(name: &str, on: CaseTrigger, effect: CaseEffect) -> CaseAction {
+    CaseAction {
+        name: name.to_owned(),
+        on: Some(on),
+        effect,
+        ..CaseAction::default()
+    }
+}
+
+fn sms(on: CaseTrigger, text: &str) -> CaseAction {
+    CaseAction {
+        text: text.to_owned(),
+        ..action(
+            "sms",
+            on,
+            CaseEffect::Message(AccountId::new(Medium::Sms, "main")),
+        )
+    }
+}
+
+fn texts(world: &World, id: CaseId) -> Vec<String> {
+    let text = |run: ActionRun| match run.result? {
+        ActionResult::Done(made) => Some(
+            read::message(&world.copy.rows, MessageId::parse(&made)?)?
+                .content
+                .text,
+        ),
+        ActionResult::Skipped(_) => None,
+    };
+    case(world, id)
+        .actions
+        .into_iter()
+        .filter_map(text)
+        .collect()
+}
+
+fn job_state(world: &World, run: &ActionRun) -> Option<JobState> {
+    Some(run.queue().row(&world.copy.rows, &run.item())?.status.state)
+}
+
+fn complete(world: &mut World, run: &ActionRun, order: &str) -> Reply {
+    crm(
+        world,
+        CrmChange::CaseJob(
+            run.queue(),
+            run.item(),
+            [("order".to_owned(), order.to_owned())].into(),
+        ),
+    )
+}
+
+#[test]
+fn response_is_stored_once_and_starts_the_next_action() {
+    let next = CaseAction {
+        on: None,
+        after: Some("order".to_owned()),
+        ..sms(CaseTrigger::Opened, "Order {order}")
+    };
+    let mut world = world(vec![
+        action(
+            "order",
+            CaseTrigger::Opened,
+            CaseEffect::Webhook("erp".into()),
+        ),
+        next,
+    ]);
+    let id = open(&mut world, for_lee("repair"));
+    let run = case(&world, id).actions.remove(0);
+    assert_eq!(job_state(&world, &run), Some(JobState::Pending));
+    assert_eq!(complete(&mut world, &run, "7"), Reply::Done);
+    // A former leader reports late.
+    let late = JobStatus::new(Job::new(run.item(), id), JobState::Retrying, "timeout");
+    world.propose(Command::Jobs(run.queue(), JobChange::Record(late)));
+    assert_eq!(
+        complete(&mut world, &run, "8"),
+        Reply::Refused(Rejection::Stale)
+    );
+    assert_eq!(texts(&world, id), ["Order 7"]);
+    assert_eq!(job_state(&world, &run), None);
+}
+
+#[test]
+fn failed_action_is_a_dead_letter_until_retried_or_its_case_is_deleted() {
+    let mut world = world(vec![sms(CaseTrigger::Opened, "Part {part}")]);
+    let ids = [(); 2].map(|()| open(&mut world, for_lee("repair")));
+    let [run, other] = ids.map(|id| case(&world, id).actions.remove(0));
+    assert_eq!(job_state(&world, &run), Some(JobState::Failed));
+    let fields = [("part".to_owned(), "pump".to_owned())].into();
+    edit(
+        &mut world,
+        CaseEdit {
+            case: ids[0],
+            fields,
+            ..CaseEdit::default()
+        },
+    );
+    world.propose(Command::Jobs(
+        run.queue(),
+        JobChange::Retry(vec![Job::new(run.item(), ids[0])]),
+    ));
+    assert_eq!(job_state(&world, &run), Some(JobState::Pending));
+    complete(&mut world, &run, "");
+    assert_eq!(texts(&world, ids[0]), ["Part pump"]);
+    crm(&mut world, CrmChange::DeleteCase { case: ids[1] });
+    assert_eq!(job_state(&world, &other), None);
+}
+
+#[test]
+fn imported_case_skips_only_its_opening_actions() {
+    let owner = CaseOwner::Agent("bob".into());
+    let mut world = world(vec![
+        sms(CaseTrigger::Opened, "Hello"),
+        action(
+            "escalate",
+            CaseTrigger::Overdue,
+            CaseEffect::Assign(owner.clone()),
+        ),
+    ]);
+    let id = open(
+        &mut world,
+        NewCase {
+            skip_actions: true,
+            ..for_lee("repair")
+        },
+    );
+    assert!(case(&world, id).actions.is_empty());
+    world.advance(3 * HOUR);
+    let case = case(&world, id);
+    assert_eq!((case.actions.len(), case.content.owner), (1, Some(owner)));
+}
+
+#[test]
+fn restore_repeats_no_action_of_the_old_cluster() {
+    let mut world = world(vec![
+        action(
+            "order",
+            CaseTrigger::Opened,
+            CaseEffect::Webhook("erp".into()),
+        ),
+        sms(CaseTrigger::Overdue, "Sorry"),
+    ]);
+    let missed = open(&mut world, for_lee("repair"));
+    let due = Some(TimeMs(world.now + 3 * HOUR));
+    let later = open(
+        &mut world,
+        NewCase {
+            due,
+            ..for_lee("repair")
+        },
+    );
+    for command in restore_commands(TimeMs(world.now + 2 * HOUR)) {
+        world.propose(command);
+    }
+    world.node_up(1, 2);
+    world.advance(4 * HOUR);
+    let states: Vec<_> = case(&world, missed)
+        .actions
+        .iter()
+        .map(|run| job_state(&world, run))
+        .collect();
+    assert_eq!(states, [Some(JobState::Unknown); 2]);
+    assert_eq!(texts(&world, later), ["Sorry"]);
+}
+
+#[test]
+fn actions_without_a_recipient_or_for_another_client_are_skipped() {
+    let mut world = world(vec![
+        sms(CaseTrigger::Opened, "Hello"),
+        action(
+            "post",
+            CaseTrigger::Opened,
+            CaseEffect::Webhook("acme".into()),
+        ),
+    ]);
+    let id = open(&mut world, NewCase::new("repair".into()));
+    let runs = case(&world, id).actions;
+    assert_eq!(
+        runs.iter()
+            .filter(|run| matches!(run.result, Some(ActionResult::Skipped(_))))
+            .count(),
+        2,
+        "{runs:?}"
+    );
+}
+
+#[test]
+fn closing_ends_the_callback_but_not_the_survey_task() {
+    let mut world = world(vec![action(
+        "survey",
+        CaseTrigger::Closed,
+        CaseEffect::Task("check".into()),
+    )]);
+    let call_back = Some(TimeMs(world.now + HOUR));
+    let id = open(
+        &mut world,
+        NewCase {
+            call_back,
+            ..for_lee("repair")
+        },
+    );
+    for _ in 0..2 {
+        turn(&mut world, id, CaseState::Closed);
+    }
+    assert_eq!(case(&world, id).actions.len(), 1);
+    assert_eq!(check_counts(&world).remaining(), 1);
+}
