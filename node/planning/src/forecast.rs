@@ -1,10 +1,16 @@
 //! Call volume forecasts: each day's total, spread over an intraday profile.
 //!
-//! The constants are the same for every series. Yearly seasons and trends are not extrapolated.
+//! The constants are the same for every series. Trends are not extrapolated.
 
+#[cfg(test)]
+mod accuracy;
 mod backtest;
 mod history;
+mod hours;
+mod peaks;
 mod profile;
+mod season;
+mod structure;
 mod volume;
 
 use std::collections::BTreeMap;
@@ -15,7 +21,8 @@ use jiff::tz::{AmbiguousOffset, TimeZone};
 use strowger_api::{CallVolume, Forecast};
 use strowger_table::{Error, Schema, Table};
 
-use self::history::{CLOSED_SHARE, History};
+use self::backtest::Validation;
+use self::history::{CLOSED_SHARE, History, YEAR_DAYS};
 use self::volume::Volume;
 use crate::local_time::{self, add_days, at_minute, days_between};
 use crate::series::{Series, date_field};
@@ -67,7 +74,8 @@ pub fn forecast(
     request: &Request,
 ) -> Result<Forecast, Error> {
     let before = request.from.unwrap_or(Date::MAX);
-    let model = Model::fit(series, holidays, before)?;
+    let mut model = Model::fit(series, holidays, before)?;
+    let validation = model.validate(series);
     let history = &model.history;
     let from = request.from.unwrap_or(add_days(history.end.date(), 1));
     let days = i64::from(request.days.unwrap_or(7));
@@ -91,7 +99,13 @@ pub fn forecast(
             }
         }
     }
-    let mut notes = [series.notes.clone(), history.notes()].concat();
+    let mut notes = [
+        series.notes.clone(),
+        history.notes(),
+        model.notes(),
+        vec![validation],
+    ]
+    .concat();
     if series.is_utc {
         notes.push("the times are UTC; if your callers observe DST, give --timezone".to_owned());
     }
@@ -138,6 +152,8 @@ pub struct Model {
     holidays: Holidays,
     /// The volume of past holidays while open, relative to normal days.
     holiday_factor: Option<f64>,
+    /// The four-week mean of each weekday, if it replaces the fit.
+    fallback: Option<[Vec<f64>; 7]>,
 }
 
 impl Model {
@@ -163,46 +179,115 @@ impl Model {
             interval_min: series.interval_min,
             holidays: holidays.clone(),
             holiday_factor: None,
+            fallback: None,
         };
-        let past = model.history.days.iter().filter(|day| day.is_holiday);
+        let past = model
+            .history
+            .days
+            .iter()
+            .filter(|day| day.is_holiday && day.age < YEAR_DAYS);
         let factors = past.filter_map(|day| {
-            let normal = model.volume.total(day.date, false)
-                * model.open_profile(day.date).iter().sum::<f64>();
+            let normal = model.volume.total(day.date, false) * model.open_share(day.date);
             (normal >= 1.0).then(|| day.total / normal)
         });
         model.holiday_factor = median(factors);
         Ok(model)
     }
 
+    /// Backtests the last weeks of the fitted series, and falls back to the four-week mean if that was better. Returns the
+    /// result as a note.
+    pub fn validate(&mut self, series: &Series) -> String {
+        let validation = Validation::run(series, self);
+        self.fallback = validation.prefers_baseline.then(|| self.four_week_means());
+        validation.note()
+    }
+
+    /// The mean of each weekday's last four days, without holidays and closures.
+    fn four_week_means(&self) -> [Vec<f64>; 7] {
+        std::array::from_fn(|index| {
+            let days = self
+                .history
+                .days
+                .iter()
+                .rev()
+                .filter(|day| weekday(day.date) == index && !day.is_holiday && !day.is_low);
+            let days: Vec<_> = days.take(4).collect();
+            let mean =
+                |slot: usize| weighted_mean(days.iter().map(|day| (1.0, day.calls[slot])), 0.0);
+            (0..self.minutes.len()).map(mean).collect()
+        })
+    }
+
+    fn has_changed_recently(&self) -> bool {
+        let shift = self.volume.structure.shifts.last().map(|shift| shift.0);
+        shift.max(self.history.hours_changed()) > Some(add_days(self.history.end.date(), -35))
+    }
+
+    fn notes(&self) -> Vec<String> {
+        let structure = &self.volume.structure;
+        let is_recent = |date: &Date| days_between(*date, self.history.end.date()) < 84;
+        let hours = self
+            .history
+            .hours_changed()
+            .filter(is_recent)
+            .map(|date| format!("following the opening hours since about {date}"));
+        let shift = structure.shifts.last().filter(|shift| is_recent(&shift.0)).map(|(date, size)| {
+            format!("the volume shifted by {:+.0} % on {date}; if that is temporary, list those days as holidays", 100.0 * size.exp_m1())
+        });
+        let season = structure
+            .season
+            .as_ref()
+            .map(|_| "found a yearly season".to_owned());
+        [hours, shift, season].into_iter().flatten().collect()
+    }
+
     /// The expected calls in each interval of a day.
     pub fn day(&self, date: Date) -> Vec<f64> {
+        if let Some(means) = &self.fallback {
+            return self.on_calendar(date, &means[weekday(date)]);
+        }
         let follows_closure = self.history.previous_regular(date).is_some_and(|previous| {
             self.history.was_closed(previous)
                 || previous > self.history.end.date()
                     && self.share_of_normal(previous) < CLOSED_SHARE
         });
-        let total = self.volume.total(date, follows_closure) * self.factor(date);
-        self.open_profile(date)
+        let total = self.volume.total(date, follows_closure);
+        self.on_calendar(date, &self.profiles[weekday(date)])
             .iter()
             .map(|share| total * share)
             .collect()
     }
 
+    /// Applies holidays and annual events to the intervals of a normal day.
+    fn on_calendar(&self, date: Date, normal: &[f64]) -> Vec<f64> {
+        let factor = self.factor(date);
+        self.while_open(date, normal)
+            .iter()
+            .map(|calls| factor * calls)
+            .collect()
+    }
+
+    fn open_share(&self, date: Date) -> f64 {
+        self.while_open(date, &self.profiles[weekday(date)])
+            .iter()
+            .sum()
+    }
+
     fn share_of_normal(&self, date: Date) -> f64 {
-        self.factor(date) * self.open_profile(date).iter().sum::<f64>()
+        self.factor(date) * self.open_share(date)
     }
 
     fn factor(&self, date: Date) -> f64 {
         match self.holidays.get(&date) {
-            None => 1.0,
+            None => self.volume.structure.annual_event(date).unwrap_or(1.0),
             Some(Some(_)) => self.holiday_factor.unwrap_or(1.0),
             Some(None) => self.holiday_factor.unwrap_or(0.0),
         }
     }
 
-    /// The weekday's profile, without the time in which a holiday is closed.
-    fn open_profile(&self, date: Date) -> Vec<f64> {
-        let mut profile = self.profiles[weekday(date)].clone();
+    /// Removes the time in which a holiday is closed.
+    fn while_open(&self, date: Date, normal: &[f64]) -> Vec<f64> {
+        let mut profile = normal.to_vec();
         if let Some(Some(hours)) = self.holidays.get(&date) {
             for (share, start) in profile.iter_mut().zip(&self.minutes) {
                 let open = (*start..start + self.interval_min)
@@ -217,6 +302,12 @@ impl Model {
 /// Monday is 0.
 fn weekday(date: Date) -> usize {
     date.weekday().to_monday_zero_offset().unsigned_abs().into()
+}
+
+/// `length` values around an index, moved inwards at the ends.
+fn window<T>(values: &[T], at: usize, length: usize) -> &[T] {
+    let end = (at.saturating_sub(length / 2) + length).min(values.len());
+    &values[end.saturating_sub(length)..end]
 }
 
 fn sorted(values: impl Iterator<Item = f64>) -> Vec<f64> {

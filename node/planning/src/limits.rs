@@ -18,8 +18,8 @@ pub const HISTORY_DAYS_MIN: i64 = 7;
 /// Of these, days with calls.
 pub const OPEN_DAYS_MIN: usize = 5;
 
-/// Days of history that a forecast uses; older ones would have next to no weight.
-pub const HISTORY_DAYS_MAX: i64 = 364;
+/// Days of history that a forecast uses: three yearly seasons, and the weeks before them.
+pub const HISTORY_DAYS_MAX: i64 = 1_148;
 
 /// Days that a forecast covers, and by which it may start after its history.
 pub const HORIZON_DAYS_MAX: u16 = 366;

@@ -206,7 +206,7 @@ fn samples(table: &Table, zone: Option<&TimeZone>) -> Result<(Vec<Sample>, bool)
         if samples.len() > limits::INTERVALS_MAX {
             return Err(Error::new(
                 format!("more than {} intervals", limits::INTERVALS_MAX),
-                "keep only the last two years",
+                "keep only the last three years",
             ));
         }
         Ok(())

@@ -3,7 +3,7 @@
 use jiff::civil::{Date, DateTime};
 use strowger_table::Error;
 
-use super::{Holidays, sorted, weekday, weighted_mean};
+use super::{Holidays, hours, median, sorted, weekday, weighted_mean, window};
 use crate::limits::{HISTORY_DAYS_MAX, HISTORY_DAYS_MIN, OPEN_DAYS_MIN};
 use crate::local_time::{add_days, days_between};
 use crate::series::Series;
@@ -13,7 +13,12 @@ pub const CLOSED_SHARE: f64 = 0.25;
 /// Daily calls from which a weekday is modelled. Below, noise hides all effects and the mean is used.
 const REGULAR_CALLS: f64 = 20.0;
 /// Exports often omit zeros, so missing intervals are a gap only where this many calls are typical.
-const GAP_CALLS: f64 = 10.0;
+pub const GAP_CALLS: f64 = 10.0;
+/// Older days only show the yearly season.
+pub const YEAR_DAYS: f64 = 364.0;
+/// Low volume on most of this many open days is a new level, unless it is below this share: then it is stray calls.
+const SUSTAINED_DAYS: usize = 11;
+const STRAY_SHARE: f64 = 0.04;
 /// The recent weeks that define what is typical.
 const TYPICAL_WEEKS: usize = 7;
 const WEEKDAYS: [&str; 7] = [
@@ -34,6 +39,8 @@ pub struct Day {
     pub calls: Vec<f64>,
     pub total: f64,
     pub is_holiday: bool,
+    /// A closure or an outage.
+    pub is_low: bool,
 }
 
 /// A weekday in recent weeks.
@@ -43,6 +50,8 @@ pub struct TypicalDay {
     /// The median daily total, or the mean if the weekday is not regular.
     pub total: f64,
     pub is_regular: bool,
+    /// When this weekday opened or closed, if that was recent.
+    since: Option<Date>,
 }
 
 pub struct History {
@@ -54,9 +63,11 @@ pub struct History {
     /// The last day ends with a gap.
     pub ends_midday: bool,
     filled_days: usize,
+    /// The last day with other opening hours.
+    old_hours: Option<Date>,
 }
 
-type RawDay = (Date, Vec<Option<f64>>);
+pub type RawDay = (Date, Vec<Option<f64>>);
 
 impl History {
     pub fn new(series: &Series, holidays: &Holidays, before: Date) -> Result<Self, Error> {
@@ -71,7 +82,7 @@ impl History {
             .ok_or_else(|| too_short("no calls before the first forecast day".to_owned()))?;
         let span = (days_between(start.date(), end.date()) + 1).min(HISTORY_DAYS_MAX);
         let dates = (1 - span..=0).map(|offset| add_days(end.date(), offset));
-        let raw: Vec<RawDay> = dates.map(|date| (date, series.day(date))).collect();
+        let mut raw: Vec<RawDay> = dates.map(|date| (date, series.day(date))).collect();
         let has_calls = |day: &&RawDay| {
             !holidays.contains_key(&day.0) && day.1.iter().flatten().any(|calls| *calls > 0.0)
         };
@@ -82,6 +93,7 @@ impl History {
                 end.date()
             )));
         }
+        let old_hours = hours::restate(&mut raw, holidays);
         let typical = std::array::from_fn(|index| TypicalDay::new(&raw, holidays, index));
         let mut history = Self {
             days: Vec::new(),
@@ -89,6 +101,7 @@ impl History {
             end,
             ends_midday: false,
             filled_days: 0,
+            old_hours,
         };
         for (date, values) in raw {
             let is_holiday = holidays.contains_key(&date);
@@ -110,25 +123,70 @@ impl History {
                 total: calls.iter().sum(),
                 calls,
                 is_holiday,
+                is_low: false,
             });
         }
+        history.mark_closures();
         Ok(history)
+    }
+
+    fn mark_closures(&mut self) {
+        let regular = self
+            .days
+            .iter()
+            .enumerate()
+            .filter(|(_, day)| self.is_regular(day.date));
+        let ratios: Vec<(usize, f64)> = regular
+            .map(|(index, day)| (index, day.total / self.typical[weekday(day.date)].total))
+            .collect();
+        let open: Vec<&(usize, f64)> = ratios
+            .iter()
+            .filter(|(index, ratio)| *ratio > STRAY_SHARE && !self.days[*index].is_holiday)
+            .collect();
+        for (index, ratio) in &ratios {
+            let near = window(
+                &open,
+                open.partition_point(|day| day.0 < *index),
+                SUSTAINED_DAYS,
+            );
+            let level = median(near.iter().map(|day| day.1)).unwrap_or(1.0);
+            self.days[*index].is_low = *ratio < CLOSED_SHARE * level.min(1.0);
+        }
     }
 
     /// Whether the model learns from this day.
     pub fn is_normal(&self, day: &Day) -> bool {
-        !day.is_holiday && day.total > 0.0 && !self.is_low(day)
+        !day.is_holiday
+            && day.total > 0.0
+            && !day.is_low
+            && self.typical[weekday(day.date)].since <= Some(day.date)
     }
 
-    fn is_low(&self, day: &Day) -> bool {
-        let typical = &self.typical[weekday(day.date)];
-        typical.is_regular && day.total < CLOSED_SHARE * typical.total
+    /// Whether a day's weekday is open and busy enough to be modelled, and already was then.
+    pub fn is_regular(&self, date: Date) -> bool {
+        let typical = &self.typical[weekday(date)];
+        typical.is_regular && typical.since <= Some(date)
+    }
+
+    /// The normal days of regular weekdays.
+    pub fn modelled_days(&self) -> impl Iterator<Item = &Day> {
+        self.days
+            .iter()
+            .filter(|day| self.is_normal(day) && self.is_regular(day.date))
+    }
+
+    /// About when the opening hours or days last changed.
+    pub fn hours_changed(&self) -> Option<Date> {
+        let weekdays = self.typical.iter().filter_map(|typical| typical.since);
+        weekdays
+            .chain(self.old_hours.map(|date| add_days(date, 1)))
+            .max()
     }
 
     /// Whether the history shows a closure on a day that is normally open.
     pub fn was_closed(&self, date: Date) -> bool {
         let found = self.days.binary_search_by_key(&date, |day| day.date);
-        found.is_ok_and(|index| self.is_low(&self.days[index]))
+        found.is_ok_and(|index| self.days[index].is_low)
             && !(self.ends_midday && date == self.end.date())
     }
 
@@ -136,7 +194,7 @@ impl History {
     pub fn previous_regular(&self, date: Date) -> Option<Date> {
         (1..=7)
             .map(|days| add_days(date, -days))
-            .find(|date| self.typical[weekday(*date)].is_regular)
+            .find(|date| self.is_regular(*date))
     }
 
     pub fn notes(&self) -> Vec<String> {
@@ -158,7 +216,7 @@ impl History {
         let ignored: Vec<&Day> = self
             .days
             .iter()
-            .filter(|day| !day.is_holiday && self.is_low(day))
+            .filter(|day| !day.is_holiday && day.is_low && day.age < YEAR_DAYS)
             .collect();
         if let Some(latest) = ignored.last() {
             notes.push(format!(
@@ -179,14 +237,35 @@ impl History {
 
 impl TypicalDay {
     fn new(raw: &[RawDay], holidays: &Holidays, index: usize) -> Self {
-        let weeks = raw.rchunks(7).filter(|week| {
-            week.iter()
-                .any(|(_, values)| values.iter().any(Option::is_some))
+        let total = |day: &RawDay| day.1.iter().flatten().sum::<f64>();
+        let weeks: Vec<(&[RawDay], f64)> = raw
+            .rchunks(7)
+            .map(|week| (week, week.iter().map(total).sum()))
+            .collect();
+        let usual = median(weeks.iter().take(52).map(|week| week.1)).unwrap_or(0.0);
+        let open = weeks.iter().filter(|week| week.1 > STRAY_SHARE * usual);
+        let weekly = median(
+            open.clone()
+                .filter(|week| week.0.len() == 7)
+                .take(TYPICAL_WEEKS)
+                .map(|week| week.1),
+        )
+        .unwrap_or(usual);
+        // Each day with its total in a week of the usual volume, so that a level shift scales all weekdays alike.
+        let days = open.filter_map(|(week, sum)| {
+            let day = week
+                .iter()
+                .find(|day| weekday(day.0) == index && !holidays.contains_key(&day.0))?;
+            Some((
+                day,
+                total(day) * if week.len() == 7 { weekly / sum } else { 1.0 },
+            ))
         });
-        let days = weeks
-            .flatten()
-            .filter(|(date, _)| weekday(*date) == index && !holidays.contains_key(date));
-        let days: Vec<&RawDay> = days.take(TYPICAL_WEEKS).collect();
+        let mut days: Vec<(&RawDay, f64)> = days.take(2 * TYPICAL_WEEKS).collect();
+        let changed = weeks_since_change(&days);
+        let since = changed.map(|weeks| days[weeks - 1].0.0);
+        days.truncate(changed.unwrap_or(TYPICAL_WEEKS).min(TYPICAL_WEEKS));
+        let (days, scaled): (Vec<&RawDay>, Vec<f64>) = days.into_iter().unzip();
         // The upper median, so that one closure in two weeks does not count.
         let middle = |values: Vec<f64>| values.get(values.len() / 2).copied().unwrap_or(0.0);
         let slots = 0..raw.first().map_or(0, |(_, values)| values.len());
@@ -195,11 +274,8 @@ impl TypicalDay {
                 days.iter().map(|(_, values)| values[slot].unwrap_or(0.0)),
             ))
         });
-        let totals: Vec<f64> = days
-            .iter()
-            .map(|(_, values)| values.iter().flatten().sum())
-            .collect();
-        let median = middle(sorted(totals.iter().copied()));
+        let totals: Vec<f64> = days.iter().map(|day| total(day)).collect();
+        let median = middle(sorted(scaled.into_iter()));
         let is_regular = median >= REGULAR_CALLS;
         // A busy day on a quiet weekday was a special opening.
         let quiet = totals
@@ -214,6 +290,7 @@ impl TypicalDay {
             calls: calls.collect(),
             total,
             is_regular,
+            since,
         }
     }
 
@@ -247,4 +324,22 @@ impl TypicalDay {
         }
         true
     }
+}
+
+/// For how many weeks a weekday's share of the week has been clearly different, given its days from the newest.
+fn weeks_since_change(days: &[(&RawDay, f64)]) -> Option<usize> {
+    (2..days.len().saturating_sub(2)).find(|weeks| {
+        let (new, old) = (&days[..*weeks], &days[*weeks..days.len().min(weeks + 4)]);
+        // The fewer the weeks, the larger the step must be.
+        let step = [4.0, 1.4].get(weeks - 2).unwrap_or(&1.15);
+        let exceeds = |high: &[(&RawDay, f64)], low: &[(&RawDay, f64)]| {
+            let floor = low.iter().map(|day| step * day.1).fold(0.0, f64::max) + GAP_CALLS;
+            high.iter().all(|day| day.1 > floor)
+        };
+        // Public holidays can close a weekday twice in a row, as at Christmas and New Year.
+        let latest = new[0].0.0;
+        let may_be_holidays =
+            *weeks == 2 && (weekday(latest) < 5 || !(3..365).contains(&latest.day_of_year()));
+        exceeds(new, old) || exceeds(old, new) && !may_be_holidays
+    })
 }

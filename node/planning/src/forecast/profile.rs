@@ -2,7 +2,7 @@
 //!
 //! The fine structure is pooled over weekdays of a similar shape; each keeps its own smoothed deviation from that.
 
-use super::history::{Day, History};
+use super::history::{Day, History, YEAR_DAYS};
 use super::volume::Volume;
 use super::{decay, gaussian, median, robust_deviation, weekday, weighted_mean};
 
@@ -18,6 +18,8 @@ const PRIOR_DAYS: f64 = 0.5;
 const PRIOR_CALLS: f64 = 300.0;
 /// An interval is closed on a weekday if it had no calls where the pooled profile expects this many.
 const CLOSED_CALLS: f64 = 3.0;
+/// The shape has changed if weeks differ by this many times the usual distance.
+const CHANGE_DISTANCES: f64 = 2.2;
 
 /// One weekday's own profile.
 struct Observed {
@@ -30,19 +32,15 @@ struct Observed {
 
 /// The profiles from Monday on. Each sums to 1, or to 0 if the weekday has no calls.
 pub fn fit(history: &History, volume: &Volume, interval_min: u16) -> [Vec<f64>; 7] {
+    let age_max = shape_age(history, interval_min).unwrap_or(YEAR_DAYS);
     let all: [Observed; 7] =
-        std::array::from_fn(|index| observe(history, volume, index, interval_min));
+        std::array::from_fn(|index| observe(history, volume, index, interval_min, age_max));
     all.each_ref().map(|own| {
         if own.days <= 0.0 {
             return own.shares.clone();
         }
         let weights = all.each_ref().map(|other| {
-            let distance = own
-                .smoothed
-                .iter()
-                .zip(&other.smoothed)
-                .map(|(one, other)| (one - other).abs());
-            other.days * gaussian(distance.sum(), SIMILARITY)
+            other.days * gaussian(distance(&own.smoothed, &other.smoothed), SIMILARITY)
         });
         let pool = |slot: usize| {
             let share = weighted_mean(
@@ -72,12 +70,64 @@ pub fn fit(history: &History, volume: &Volume, interval_min: u16) -> [Vec<f64>; 
     })
 }
 
-fn observe(history: &History, volume: &Volume, index: usize, interval_min: u16) -> Observed {
+/// The days since the calls last moved to other times of day, if they did.
+fn shape_age(history: &History, interval_min: u16) -> Option<f64> {
+    let shape = |week: &[Day]| {
+        let days: Vec<&Day> = week.iter().filter(|day| history.is_normal(day)).collect();
+        let sums =
+            (0..days.first()?.calls.len()).map(|slot| days.iter().map(|day| day.calls[slot]).sum());
+        Some((
+            week[0].age + 1.0,
+            smooth(&normalised(sums.collect()), interval_min),
+        ))
+    };
+    let weeks: Vec<(f64, Vec<f64>)> = history
+        .days
+        .rchunks_exact(7)
+        .take(26)
+        .filter_map(shape)
+        .collect();
+    let usual = median(
+        weeks
+            .windows(2)
+            .map(|pair| distance(&pair[0].1, &pair[1].1)),
+    )?;
+    // The middle week may contain the change.
+    let changed = weeks.windows(5).find(|five| {
+        let least = CHANGE_DISTANCES * usual.max(distance(&five[0].1, &five[1].1)).max(0.01);
+        five[..2]
+            .iter()
+            .all(|new| five[3..].iter().all(|old| distance(&new.1, &old.1) > least))
+    })?;
+    let is_new =
+        4.0 * distance(&changed[2].1, &changed[1].1) < distance(&changed[2].1, &changed[3].1);
+    Some(changed[1 + usize::from(is_new)].0)
+}
+
+fn distance(one: &[f64], other: &[f64]) -> f64 {
+    one.iter()
+        .zip(other)
+        .map(|(one, other)| (one - other).abs())
+        .sum()
+}
+
+fn observe(
+    history: &History,
+    volume: &Volume,
+    index: usize,
+    interval_min: u16,
+    age_max: f64,
+) -> Observed {
     let days = history
         .days
         .iter()
         .filter(|day| weekday(day.date) == index && history.is_normal(day));
-    let days: Vec<&Day> = days.collect();
+    let mut days: Vec<&Day> = days.collect();
+    days.drain(
+        ..days
+            .partition_point(|day| day.age >= age_max)
+            .min(days.len().saturating_sub(1)),
+    );
     let weights: Vec<f64> = days
         .iter()
         .map(|day| volume.weight(day.date) * decay(day.age, HALF_LIFE_DAYS))
@@ -85,7 +135,6 @@ fn observe(history: &History, volume: &Volume, index: usize, interval_min: u16) 
     let daily_calls = history.typical[index].total.max(1.0);
     let share = |slot: usize| {
         let shares = || days.iter().map(move |day| day.calls[slot] / day.total);
-        // The bounds come from the last twelve weeks, so that new opening hours do not stay outliers.
         let recent = || shares().rev().take(12);
         let centre = median(recent()).unwrap_or(0.0);
         let poisson = (centre * daily_calls + 1.0).sqrt() / daily_calls;

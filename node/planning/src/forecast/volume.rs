@@ -1,10 +1,11 @@
-//! Daily totals: log(calls) = level + weekday + day of the month + rebound after a closure.
+//! Daily totals: log(calls) = [`Structure`] + level + weekday + day of the month + rebound after a closure.
 //!
 //! The terms are backfitted with Huber weights, so that an outage or a surge has little influence.
 
 use jiff::civil::Date;
 
-use super::history::History;
+use super::history::{History, YEAR_DAYS};
+use super::structure::Structure;
 use super::{decay, gaussian, median, robust_deviation, weekday, weighted_mean};
 use crate::local_time::days_between;
 
@@ -21,9 +22,11 @@ const DAMPING_DAYS: f64 = 7.0;
 /// If the median of the last three weeks is this many standard deviations off the long-run level, the level has shifted.
 const SHIFT_DEVIATIONS: f64 = 1.25;
 const SHIFT_DAYS: f64 = 21.0;
+/// The days after which a sudden shift is fully trusted.
+const CONFIRMED_DAYS: f64 = 12.0;
 /// The kernel width of the monthly cycle (paydays, billing runs), and its prior weight, both in days.
 const MONTH_WIDTH: f64 = 1.5;
-const MONTH_PRIOR: f64 = 3.0;
+const MONTH_PRIOR: f64 = 2.0;
 
 /// Indexes of [`Point::terms`].
 const LEVEL: usize = 0;
@@ -36,6 +39,8 @@ struct Point {
     date: Date,
     age: f64,
     phase: f64,
+    /// The level is not smoothed across segments.
+    segment: usize,
     follows_closure: bool,
     log_calls: f64,
     terms: [f64; 4],
@@ -51,6 +56,7 @@ impl Point {
 }
 
 pub struct Volume {
+    pub structure: Structure,
     points: Vec<Point>,
     last: Date,
     /// The totals of weekdays without points.
@@ -63,10 +69,8 @@ impl Volume {
     pub fn fit(history: &History) -> Self {
         let fallback = history.typical.each_ref().map(|typical| typical.total);
         let busiest = fallback.into_iter().fold(0.0, f64::max);
-        let days = history
-            .days
-            .iter()
-            .filter(|day| history.is_normal(day) && history.typical[weekday(day.date)].is_regular);
+        let structure = Structure::fit(history);
+        let days = history.modelled_days().filter(|day| day.age < YEAR_DAYS);
         let points = days.map(|day| Point {
             date: day.date,
             age: day.age,
@@ -74,18 +78,23 @@ impl Volume {
             follows_closure: history
                 .previous_regular(day.date)
                 .is_some_and(|date| history.was_closed(date)),
-            log_calls: day.total.ln(),
+            segment: structure.segment(day.date),
+            log_calls: day.total.ln() - structure.recurring(day.date),
             terms: [0.0, fallback[weekday(day.date)].ln(), 0.0, 0.0],
             size: fallback[weekday(day.date)] / busiest,
             huber: 1.0,
         });
         let mut volume = Self {
             points: points.collect(),
+            structure,
             last: history.end.date(),
             fallback,
             level: 0.0,
             deviation: 0.0,
         };
+        volume.refit(LEVEL, |volume, point| {
+            volume.level_at(point.segment, point.age, LONG_DAYS)
+        });
         let mut noise = 0.0;
         for _ in 0..ROUNDS {
             noise = robust_deviation(volume.points.iter().map(Point::residual)).max(0.01);
@@ -93,7 +102,7 @@ impl Volume {
                 point.huber = (HUBER * noise / point.residual().abs()).min(1.0);
             }
             volume.refit(LEVEL, |volume, point| {
-                volume.level_at(point.age, SMOOTHING_DAYS)
+                volume.level_at(point.segment, point.age, SMOOTHING_DAYS)
             });
             let weekdays: [f64; 7] = std::array::from_fn(|index| volume.weekday_effect(index));
             volume.refit(WEEKDAY, |_, point| weekdays[weekday(point.date)]);
@@ -102,19 +111,37 @@ impl Volume {
                 volume.rebound(point.follows_closure)
             });
         }
-        let long = volume.level_at(0.0, LONG_DAYS);
-        let newest = volume.points.last().map_or(0.0, |point| point.age);
-        let recent = volume
+        volume.project(noise);
+        volume
+    }
+
+    /// Sets the level from which the forecast continues.
+    fn project(&mut self, noise: f64) {
+        let segment = self.structure.shifts.len();
+        let long = self.level_at(segment, 0.0, LONG_DAYS);
+        let newest = self.points.last().map_or(0.0, |point| point.age);
+        let recent = self
             .points
             .iter()
-            .filter(|point| point.age < newest + SHIFT_DAYS);
+            .filter(|point| point.segment == segment && point.age < newest + SHIFT_DAYS);
         let shift =
             median(recent.map(|point| point.residual() + point.terms[LEVEL] - long)).unwrap_or(0.0);
         let evidence = (shift / (SHIFT_DEVIATIONS * noise)).powi(4);
-        volume.level = long + shift * evidence / (1.0 + evidence);
+        self.level = long + shift * evidence / (1.0 + evidence);
         // About half of the latest deviation is noise.
-        volume.deviation = (volume.level_at(0.0, SHORT_DAYS) - volume.level) / 2.0;
-        volume
+        self.deviation = (self.level_at(segment, 0.0, SHORT_DAYS) - self.level) / 2.0;
+        if let Some((since, size)) = self.structure.shifts.last() {
+            // A return to the level before the previous shift needs no confirmation.
+            let previous = self.structure.shifts.iter().rev().nth(1);
+            let is_return =
+                previous.is_some_and(|(_, other)| (other + size).abs() < size.abs() / 2.0);
+            let trust = ((days_between(*since, self.last) + 1) as f64 / CONFIRMED_DAYS).powi(2);
+            if !is_return && trust < 1.0 {
+                let doubt = (trust + (1.0 - trust) * (-size).exp()).ln();
+                self.level += doubt;
+                self.deviation -= doubt / 2.0;
+            }
+        }
     }
 
     /// The calls of a normal day, past or future.
@@ -130,9 +157,10 @@ impl Volume {
         let level = if ahead > 0.0 {
             self.level + self.deviation * decay(ahead - 1.0, DAMPING_DAYS)
         } else {
-            self.level_at(-ahead, SMOOTHING_DAYS)
+            self.level_at(self.structure.segment(date), -ahead, SMOOTHING_DAYS)
         };
         (level
+            + self.structure.recurring(date)
             + same_weekday.terms[WEEKDAY]
             + self.month_effect(phase(date))
             + self.rebound(follows_closure))
@@ -156,8 +184,10 @@ impl Volume {
         }
     }
 
-    fn level_at(&self, age: f64, half_life: f64) -> f64 {
-        self.smooth(LEVEL, 0.0, |point| decay(point.age - age, half_life))
+    fn level_at(&self, segment: usize, age: f64, half_life: f64) -> f64 {
+        self.smooth(LEVEL, 0.0, |point| {
+            f64::from(point.segment == segment) * decay(point.age - age, half_life)
+        })
     }
 
     fn weekday_effect(&self, index: usize) -> f64 {

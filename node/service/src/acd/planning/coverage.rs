@@ -9,7 +9,7 @@ use strowger_core::ids::QueueName;
 use strowger_planning::erlang::{after_shrinkage, before_shrinkage};
 use strowger_planning::rounded;
 
-use super::demand::{Demand, INTERVAL_MS, interval_starts};
+use super::demand::{Demand, Effort, INTERVAL_MS, interval_starts};
 use super::schedule::work_by_interval;
 use super::{Period, Planner};
 use crate::error::ApiError;
@@ -33,7 +33,7 @@ impl Planner<'_> {
             .filter(|pool| queue.as_ref().is_none_or(|queue| pool.contains(queue)))
         {
             let queues: Vec<String> = pool.iter().map(ToString::to_string).collect();
-            let demand = self.demand(pool, period);
+            let demand = self.demand(pool, period, Effort::Full);
             let note = demand.as_ref().map_or_else(
                 |ApiError(fault)| format!("{}; {}", fault.what, fault.next),
                 parameters,

@@ -12,6 +12,7 @@ use strowger_core::time::TimeMs;
 use strowger_dialplan::business_hours::spans_of;
 use strowger_planning::erlang::Load;
 use strowger_planning::forecast::{self, Holidays, Model, Request};
+use strowger_planning::limits::HISTORY_DAYS_MAX;
 use strowger_planning::local_time::{DAY_MIN, add_days, at_minute, minute_of};
 use strowger_planning::series::Series;
 use strowger_platform::fault::code;
@@ -23,13 +24,21 @@ use crate::error::ApiError;
 /// The staffing interval. The Erlang models assume a steady state, which shorter ones do not reach.
 const INTERVAL_MIN: u16 = 30;
 pub(super) const INTERVAL_MS: u64 = 2 * QUARTER_MS;
-/// Days read for the volume, and for handling time and patience.
-const HISTORY_DAYS: i64 = 182;
+/// Days read for a quick forecast, and for handling time and patience.
+const QUICK_DAYS: i64 = 182;
 const RECENT_DAYS: i64 = 28;
 /// Abandoned calls from which patience is estimated.
 const ABANDONED_MIN: u64 = 30;
 /// Fewer forecast calls in an interval need no agent; otherwise one stray call would staff a night for months.
 const CALLS_MIN: f64 = 0.25;
+
+/// How much work a forecast is worth.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Effort {
+    /// For the hourly refresh of every queue: no yearly season and no backtest.
+    Quick,
+    Full,
+}
 
 /// The forecast demand on a pool of queues.
 pub(super) struct Demand {
@@ -68,7 +77,7 @@ impl Planner<'_> {
         request: Request,
     ) -> Result<api::Forecast, ApiError> {
         let from = request.from.unwrap_or(self.local(self.now).date());
-        let (series, _) = self.history(&self.queues, interval_min, from)?;
+        let (series, _) = self.history(&self.queues, interval_min, from, Effort::Full)?;
         extra.extend(self.holidays(&self.queues));
         let request = Request {
             zone: Some(self.zone.clone()),
@@ -83,11 +92,15 @@ impl Planner<'_> {
         &self,
         pool: &BTreeSet<QueueName>,
         period: Period,
+        effort: Effort,
     ) -> Result<Demand, ApiError> {
         let from = self.local(period.0).date();
-        let (series, recent) = self.history(pool, INTERVAL_MIN, from)?;
-        let model = Model::fit(&series, &self.holidays(pool), from)
+        let (series, recent) = self.history(pool, INTERVAL_MIN, from, effort)?;
+        let mut model = Model::fit(&series, &self.holidays(pool), from)
             .map_err(|error| refusal(code::SHORT_HISTORY, error))?;
+        if effort == Effort::Full {
+            model.validate(&series);
+        }
         if recent.answered == 0 || recent.handling_ms() == 0 {
             let what = format!(
                 "no calls were handled in the last {RECENT_DAYS} days, so the AHT is unknown"
@@ -140,10 +153,15 @@ impl Planner<'_> {
         queues: &BTreeSet<QueueName>,
         interval_min: u16,
         before: Date,
+        effort: Effort,
     ) -> Result<(Series, StatsCounters), ApiError> {
         let before = before.min(self.local(self.now).date());
+        let days = match effort {
+            Effort::Quick => QUICK_DAYS,
+            Effort::Full => HISTORY_DAYS_MAX,
+        };
         let [from, recent_from, to] =
-            [HISTORY_DAYS, RECENT_DAYS, 0].map(|days| self.instant(add_days(before, -days).into()));
+            [days, RECENT_DAYS, 0].map(|days| self.instant(add_days(before, -days).into()));
         let (mut offered, mut recent) = (BTreeMap::<TimeMs, u64>::new(), StatsCounters::default());
         for queue in queues {
             self.quarters(&Subject::Queue(queue.clone()), (from, to), |at, tally| {

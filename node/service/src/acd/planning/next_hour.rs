@@ -9,7 +9,7 @@ use strowger_core::limits::DAY_MS;
 use strowger_core::time::TimeMs;
 
 use super::Planner;
-use super::demand::INTERVAL_MS;
+use super::demand::{Effort, INTERVAL_MS};
 use crate::NodeContext;
 use crate::security::access_scope::AccessScope;
 
@@ -68,7 +68,9 @@ impl Planner<'_> {
             self.now.plus(DAY_MS),
         );
         let needs = self.queues.iter().filter_map(|queue| {
-            let demand = self.demand(&BTreeSet::from([queue.clone()]), period).ok()?;
+            let demand = self
+                .demand(&BTreeSet::from([queue.clone()]), period, Effort::Quick)
+                .ok()?;
             let agents = demand
                 .calls
                 .iter()

@@ -1,0 +1,267 @@
+//! The error over 28 days on synthetic series, relative to the four-week mean's. `SEEDS` sets the series per kind.
+
+use std::collections::BTreeMap;
+use std::f64::consts::TAU;
+
+use jiff::civil::{Date, date};
+
+use super::{Holidays, Model, backtest, gaussian, weekday};
+use crate::local_time::{add_days, at_minute};
+use crate::series::Series;
+
+/// A half hour, `day` days after the forecast's origin.
+#[derive(Clone, Copy)]
+struct At {
+    date: Date,
+    day: i64,
+    hour: f64,
+}
+
+impl At {
+    /// Mean calls if so many weekdays are open from 8 o'clock until `close`.
+    fn open(self, weekdays: usize, close: f64) -> f64 {
+        let index = weekday(self.date);
+        let shape =
+            40.0 + 60.0 * gaussian(self.hour - 10.5, 1.5) + 40.0 * gaussian(self.hour - 15.0, 2.0);
+        f64::from(index < weekdays && (8.0..close).contains(&self.hour))
+            * shape
+            * [1.25, 1.05, 1.0, 1.0, 0.9, 0.6, 0.4][index]
+    }
+
+    fn office(self) -> f64 {
+        self.open(5, 18.0)
+    }
+
+    fn times(self, factor: f64, applies: bool) -> f64 {
+        self.office() * if applies { factor } else { 1.0 }
+    }
+
+    fn since<T>(self, days: i64, old: T, new: T) -> T {
+        if self.day >= -days { new } else { old }
+    }
+
+    fn season(self) -> f64 {
+        1.0 + 0.4 * (TAU * f64::from(self.date.day_of_year()) / 365.0).sin()
+    }
+}
+
+struct Random(u64);
+
+impl Random {
+    fn uniform(&mut self) -> f64 {
+        self.0 = self
+            .0
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1_442_695_040_888_963_407);
+        (f64::from((self.0 >> 32) as u32) + 0.5) / 2_f64.powi(32)
+    }
+
+    fn normal(&mut self) -> f64 {
+        (-2.0 * self.uniform().ln()).sqrt() * (TAU * self.uniform()).cos()
+    }
+
+    fn poisson(&mut self, mean: f64) -> f64 {
+        let (mut count, mut product, limit) = (0.0, self.uniform(), (-mean).exp());
+        while product > limit {
+            count += 1.0;
+            product *= self.uniform();
+        }
+        count
+    }
+}
+
+type Mean = fn(At) -> f64;
+
+/// Poisson counts with 5 % daily noise, and the origin.
+fn generate(mean: Mean, weeks: i64, seed: u16) -> (Series, Date) {
+    let origin = add_days(date(2025, 12, 1), 151 * i64::from(seed) % 365);
+    let (mut random, mut calls) = (Random(seed.into()), BTreeMap::new());
+    for day in -7 * weeks..28 {
+        let (date, noise) = (add_days(origin, day), 1.0 + 0.05 * random.normal());
+        for slot in 0..48 {
+            let at = At {
+                date,
+                day,
+                hour: f64::from(slot) / 2.0,
+            };
+            calls.insert(at_minute(date, 30 * slot), random.poisson(noise * mean(at)));
+        }
+    }
+    (Series::new(30, calls), origin)
+}
+
+fn ratio(mean: Mean, weeks: i64) -> f64 {
+    let seeds = std::env::var("SEEDS").map_or(2, |text| text.parse().expect("SEEDS is a number"));
+    let (mut error, mut baseline_error) = (0.0, 0.0);
+    for seed in 0..seeds {
+        let (series, origin) = generate(mean, weeks, seed);
+        let mut model = Model::fit(&series, &Holidays::new(), origin).expect("enough history");
+        model.validate(&series);
+        let baselines = backtest::four_week_means(&series, origin);
+        for date in (0..28).map(|day| add_days(origin, day)) {
+            let error_of = |forecast: &[f64]| -> f64 {
+                series
+                    .day(date)
+                    .iter()
+                    .flatten()
+                    .zip(forecast)
+                    .map(|(actual, calls)| (actual - calls).abs())
+                    .sum()
+            };
+            error += error_of(&model.day(date));
+            baseline_error += error_of(&baselines[weekday(date)]);
+        }
+    }
+    error / baseline_error
+}
+
+fn assert_ratios(limit: f64, weeks: i64, kinds: &[(&str, Mean)]) {
+    let mut missed = Vec::new();
+    for (name, mean) in kinds {
+        let ratio = ratio(*mean, weeks);
+        println!("| {name} | {ratio:.2} |");
+        if !(0.0..=limit).contains(&ratio) {
+            missed.push(name);
+        }
+    }
+    assert!(missed.is_empty(), "above {limit}: {missed:?}");
+}
+
+#[test]
+fn new_opening_hours_are_followed() {
+    assert_ratios(
+        1.05,
+        26,
+        &[
+            ("evenings open for four weeks", |at| {
+                at.open(5, at.since(28, 18.0, 21.0))
+            }),
+            ("evenings open for a week", |at| {
+                at.open(5, at.since(7, 18.0, 21.0))
+            }),
+            ("evenings open, small queue", |at| {
+                at.open(5, at.since(28, 18.0, 21.0)) / 20.0
+            }),
+            ("evenings closed for four weeks", |at| {
+                at.open(5, at.since(28, 21.0, 18.0))
+            }),
+            ("evenings closed, stray calls", |at| {
+                2.0 + at.open(5, at.since(24, 21.0, 18.0))
+            }),
+            ("Saturdays open for three weeks", |at| {
+                at.open(at.since(21, 5, 6), 18.0)
+            }),
+            ("Saturdays closed for two weeks", |at| {
+                at.open(at.since(14, 6, 5), 18.0)
+            }),
+            ("busier afternoons", |at| {
+                at.times(1.5, at.day >= -28 && at.hour >= 14.0)
+            }),
+            ("busier Fridays", |at| {
+                at.times(1.5, at.day >= -35 && weekday(at.date) == 4)
+            }),
+        ],
+    );
+}
+
+#[test]
+fn level_shifts_are_followed() {
+    assert_ratios(
+        1.05,
+        26,
+        &[
+            ("steady", At::office),
+            ("down 80 % for three weeks", |at| {
+                at.times(0.2, at.day >= -21)
+            }),
+            ("down 80 % for five weeks", |at| {
+                at.times(0.2, at.day >= -35)
+            }),
+            ("down 80 %, small queue", |at| {
+                at.times(0.2, at.day >= -28) / 20.0
+            }),
+            ("doubled for a week", |at| at.times(2.0, at.day >= -7)),
+            ("up 15 % for four weeks", |at| at.times(1.15, at.day >= -28)),
+            ("growing 2 % a week", |at| {
+                at.office() * 1.02_f64.powf(at.day as f64 / 7.0)
+            }),
+            ("a surge that has ended", |at| {
+                at.times(2.0, (-25..-4).contains(&at.day))
+            }),
+            ("closed for the last two weeks", |at| {
+                at.times(0.01, (-14..0).contains(&at.day))
+            }),
+        ],
+    );
+}
+
+#[test]
+fn monthly_peaks_are_predicted() {
+    assert_ratios(
+        0.8,
+        26,
+        &[
+            ("the 15th doubles", |at| at.times(2.0, at.date.day() == 15)),
+            ("last two days × 1.8", |at| {
+                at.times(1.8, at.date.days_in_month() - at.date.day() < 2)
+            }),
+            ("first Monday doubles", |at| {
+                at.times(2.0, at.date.day() <= 7 && weekday(at.date) == 0)
+            }),
+            ("decay after the 1st", |at| {
+                at.office() * (1.0 + 1.5 * 0.7_f64.powi(at.date.day().into()))
+            }),
+        ],
+    );
+}
+
+#[test]
+fn yearly_seasons_are_predicted_from_two_years() {
+    assert_ratios(
+        0.8,
+        104,
+        &[
+            ("yearly wave of ±40 %", |at| at.office() * at.season()),
+            ("the same, with a level shift", |at| {
+                at.times(0.6, at.day >= -100) * at.season()
+            }),
+            ("December × 1.8", |at| at.times(1.8, at.date.month() == 12)),
+        ],
+    );
+    assert_ratios(
+        1.05,
+        104,
+        &[("one surge last year", |at| {
+            at.times(2.0, (-360..-330).contains(&at.day))
+        })],
+    );
+}
+
+#[test]
+fn the_four_week_mean_replaces_a_model_that_keeps_losing() {
+    let drifting_peak: Mean =
+        |at| at.office() * (0.5 + 2.0 * gaussian(at.hour - 16.0 - at.day as f64 / 25.0, 1.0));
+    for (mean, choice) in [
+        (drifting_peak, "using the four-week mean"),
+        (At::office, "using the model"),
+    ] {
+        let (series, origin) = generate(mean, 26, 0);
+        let mut model = Model::fit(&series, &Holidays::new(), origin).expect("enough history");
+        let note = model.validate(&series);
+        assert!(note.ends_with(choice), "{note}");
+        let baseline = &backtest::four_week_means(&series, origin)[weekday(origin)];
+        assert_eq!(model.day(origin) == *baseline, choice.ends_with("mean"));
+    }
+}
+
+#[test]
+fn a_day_that_was_closed_every_year_is_forecast_as_closed() {
+    let (series, origin) = generate(
+        |at| at.times(0.0, (at.date.month(), at.date.day()) == (12, 25)),
+        104,
+        0,
+    );
+    let model = Model::fit(&series, &Holidays::new(), origin).expect("enough history");
+    let calls = |day| model.day(date(2025, 12, day)).iter().sum::<f64>();
+    assert!(calls(25) < 1.0 && calls(23) > 1_000.0);
+}

@@ -1,0 +1,136 @@
+//! Sharp monthly peaks and dips, such as a billing run on the 15th or the last two business days.
+
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+
+use jiff::civil::Date;
+
+use super::{median, weekday};
+
+/// The ways to count a day within its month; see [`Peaks::position`].
+const COUNTS: usize = 8;
+/// Under the first so many of them, a peak can last up to a week.
+const CONSECUTIVE: usize = 4;
+const RULES_MAX: usize = 8;
+/// The least effect, in standard deviations of a day and in standard errors. Hundreds of rules are tried.
+const DEVIATIONS: f64 = 2.0;
+const ERRORS: f64 = 6.0;
+
+/// A day's number under each way of counting. It has several if it stands in for closed days.
+type Position = [RangeInclusive<i8>; COUNTS];
+
+struct Rule {
+    count: usize,
+    days: RangeInclusive<i8>,
+}
+
+impl Rule {
+    fn matches(&self, position: &Position) -> bool {
+        let own = &position[self.count];
+        own.start() <= self.days.end() && self.days.start() <= own.end()
+    }
+}
+
+pub struct Peaks {
+    is_business_day: [bool; 7],
+    /// With their effects on log(calls).
+    rules: Vec<(Rule, f64)>,
+}
+
+impl Peaks {
+    /// Greedily picks the rules that explain most of the residuals of log(calls).
+    pub fn fit(residuals: &[(Date, f64)], noise: f64, is_business_day: [bool; 7]) -> Self {
+        let mut peaks = Self {
+            is_business_day,
+            rules: Vec::new(),
+        };
+        let days = residuals
+            .iter()
+            .map(|(date, residual)| (peaks.position(*date), date.month(), *residual));
+        let mut days: Vec<(Position, i8, f64)> = days.collect();
+        while peaks.rules.len() < RULES_MAX {
+            let scored = candidates().filter_map(|rule| {
+                let matching = days.iter().filter(|day| rule.matches(&day.0));
+                let matching: Vec<(i8, f64)> = matching.map(|day| (day.1, day.2)).collect();
+                Some((score(&matching, noise)?, rule))
+            });
+            // Of equal gains, the first and simplest rule wins.
+            let Some(((_, effect), rule)) =
+                scored.min_by(|one, other| other.0.0.total_cmp(&one.0.0))
+            else {
+                break;
+            };
+            for day in days.iter_mut().filter(|day| rule.matches(&day.0)) {
+                day.2 -= effect;
+            }
+            peaks.rules.push((rule, effect));
+        }
+        peaks
+    }
+
+    pub fn effect(&self, date: Date) -> f64 {
+        let position = self.position(date);
+        self.rules
+            .iter()
+            .filter(|(rule, _)| rule.matches(&position))
+            .map(|(_, effect)| effect)
+            .sum()
+    }
+
+    fn position(&self, date: Date) -> Position {
+        let (day, last, index) = (date.day(), date.days_in_month(), weekday(date) as i8);
+        let is_open =
+            |other: &i8| self.is_business_day[(index + other - day).rem_euclid(7) as usize];
+        let only = |number: i8| number..=number;
+        let if_open = |numbers| if is_open(&day) { numbers } else { only(0) };
+        let closed = |step: i8| {
+            (1..7)
+                .take_while(|days| !is_open(&(day + step * days)))
+                .count() as i8
+        };
+        [
+            only(day),
+            only(last - day + 1),
+            if_open(only((1..=day).filter(is_open).count() as i8)),
+            if_open(only((day..=last).filter(is_open).count() as i8)),
+            // A date that moves to the next business day, or to the previous one.
+            if_open(day - closed(-1)..=day),
+            if_open(day..=day + closed(1)),
+            // Such as the first Monday, or the last Friday.
+            only((day - 1) / 7 * 7 + index + 1),
+            only(if last - day < 7 { index + 1 } else { 0 }),
+        ]
+    }
+}
+
+fn candidates() -> impl Iterator<Item = Rule> {
+    (0..7).flat_map(|extra| {
+        (0..if extra == 0 { COUNTS } else { CONSECUTIVE }).flat_map(move |count| {
+            // Only dates are counted beyond the first or last ten days.
+            let last = if (1..CONSECUTIVE).contains(&count) {
+                10
+            } else {
+                31
+            };
+            (1..=last - extra).map(move |first| Rule {
+                count,
+                days: first..=first + extra,
+            })
+        })
+    })
+}
+
+/// The reduction of the absolute error and the effect, if these (month, residual) pairs agree on one.
+fn score(days: &[(i8, f64)], noise: f64) -> Option<(f64, f64)> {
+    let effect = median(days.iter().map(|day| day.1))?;
+    let deviations = effect.abs() / noise;
+    if deviations < DEVIATIONS.max(ERRORS / (days.len() as f64).sqrt()) {
+        return None;
+    }
+    let agreeing = || days.iter().filter(|day| day.1 / effect > 0.5);
+    let months: BTreeSet<i8> = agreeing().map(|day| day.0).collect();
+    let months_min = if effect / noise > ERRORS { 2 } else { 3 };
+    let gain = days.iter().map(|day| day.1.abs() - (day.1 - effect).abs());
+    (months.len() >= months_min && 5 * agreeing().count() >= 4 * days.len())
+        .then(|| (gain.sum(), effect))
+}
