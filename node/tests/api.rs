@@ -1,6 +1,7 @@
 //! The interface over real HTTP and WebSocket, on a cluster of one node.
 
 mod access;
+mod appointments;
 mod at_hand;
 mod away;
 mod campaigns;
@@ -23,6 +24,7 @@ mod recordings;
 mod records;
 mod reporting_feed;
 mod rights;
+mod roles;
 mod say;
 mod segments;
 mod sql;

@@ -144,7 +144,7 @@ pub struct Interaction {
     pub cursor: String,
     /// Start time.
     pub at: String,
-    /// `call`, `message` (voicemail only), `callback`, `campaign`, or the channel of a conversation, such as `chat`.
+    /// `call`, `message` (voicemail only), `callback`, `campaign`, `visit`, or a conversation's channel, such as `chat`.
     pub channel: String,
     /// `in` (inbound) or `out` (outbound).
     pub direction: String,

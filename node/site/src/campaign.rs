@@ -294,7 +294,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     ).since(1),
     CampaignKey::texts(
         "required_fields",
-        "[\"email\"]",
+        "[\"region\"]",
         "customer key fields that must be set or skipped before wrap-up ends",
         |reading, campaign, names| {
             campaign.required_fields = reading.key_fields_named(names)?;

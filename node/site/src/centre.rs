@@ -270,7 +270,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
     workplace::RULE,
     QueueKey::texts(
         "required_fields",
-        "[\"email\"]",
+        "[\"region\"]",
         "customer key fields that must be set or skipped before wrap-up ends",
         |reading, queue, names| {
             queue.required_fields = reading.key_fields_named(names)?;

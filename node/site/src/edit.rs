@@ -7,6 +7,7 @@ pub mod changes;
 mod document;
 mod identity;
 pub mod policy;
+pub mod redact;
 mod rows;
 pub(crate) mod schema;
 #[cfg(test)]

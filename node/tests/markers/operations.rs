@@ -75,6 +75,7 @@ async fn no_operation_exceeds_a_queue_agent_or_extension_scope() {
         json!({"role": "reader", "queues": [queue]}),
         json!({"role": "agent", "agent": agent}),
         json!({"role": "user", "extension": "1032"}),
+        json!({"role": "team_lead", "teams": [format!("{agent}-team")]}),
         json!({"role": "supervisor", "queues": [queue]}),
     ];
     assert_none(
@@ -138,6 +139,7 @@ async fn no_operation_reveals_what_is_masked() {
         json!({"role": "reader"}),
         json!({"role": "reader", "client": SUBJECT.client}),
         json!({"role": "agent", "agent": agent}),
+        json!({"role": "auditor"}),
         json!({"role": "supervisor"}),
     ];
     let mut principals = scopes.map(|access| Principal {

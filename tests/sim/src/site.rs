@@ -105,6 +105,7 @@ pub fn site(plan: &Plan, version: u64, level: u32) -> Site {
     if plan.customers > 0 && level >= 3 {
         customers::leads::extend(&mut site);
         customers::case_actions::extend(&mut site);
+        customers::service::extend(&mut site);
         for trunk in site.trunks.values_mut() {
             trunk.cps_out = crate::carrier::CPS_OUT;
         }

@@ -25,9 +25,11 @@ const OWN_LOGIN: &[&str] = &["session", "account", "logout"];
 #[rustfmt::skip]
 const AUDITOR_ALSO: &[&str] = &["audit", "site show", "token list", "certificate show", "job status", "query"];
 
-/// The `GET` operations that an auditor lacks: they report presence, mark voicemail as heard, or show unsent work.
+/// The `GET` operations that an auditor lacks: they report presence, or show drafts, voicemail or PINs.
 #[rustfmt::skip]
-const AUDITOR_EXCEPT: &[&str] = &["agent desk", "interaction inbox", "interaction draft", "mailbox", "customer data"];
+const AUDITOR_EXCEPT: &[&str] = &[
+    "agent desk", "interaction inbox", "interaction draft", "mailbox", "customer data", "site get",
+];
 
 fn is_listed(names: &[&str], operation: &Operation) -> bool {
     let noun = operation.name.split(' ').next().unwrap_or_default();

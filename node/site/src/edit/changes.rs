@@ -98,9 +98,13 @@ fn pairs<'v>(entries: impl Iterator<Item = (&'v String, &'v Value)>, is_secure: 
     pairs.collect::<Vec<_>>().join(", ")
 }
 
+/// Gateways and bots take API keys in `request` and `parameters`.
+pub(super) fn is_secret_key(key: &str) -> bool {
+    matches!(key, "pin" | "request" | "parameters") || key.ends_with("_pin")
+}
+
 fn display(key: &str, value: &Value) -> String {
-    // Gateways and bots take API keys in `request` and `parameters`.
-    if matches!(key, "pin" | "request" | "parameters") || key.ends_with("_pin") {
+    if is_secret_key(key) {
         return HIDDEN.to_owned();
     }
     let text = match value {
@@ -121,7 +125,7 @@ fn display(key: &str, value: &Value) -> String {
 }
 
 /// Reduces a URL to its origin: user info, path and query can all hold a token.
-fn without_credentials(text: &str) -> String {
+pub(super) fn without_credentials(text: &str) -> String {
     let Some((scheme, rest)) = text
         .split_once("://")
         .filter(|(scheme, _)| !scheme.contains(' '))

@@ -73,7 +73,7 @@ impl World {
             return true;
         };
         let mut agents = state.agents.values();
-        !agents.any(|agent| agent.awaits_outcome())
+        !agents.any(|agent| agent.awaits_outcome() || !agent.missing_fields().is_empty())
             && sorting::is_sorted(&node.disk, state)
             && !imports::runs(&node.disk).iter().any(|run| run.is_undoing())
     }
@@ -164,6 +164,7 @@ impl<'w> Accounts<'w> {
         super::leads::check_lists(&self.tasks, self.state).map_err(|why| ("task-lists", why))?;
         self.cases().map_err(|why| ("cases", why))?;
         super::case_actions::check(self.disk, &self.cases).map_err(|why| ("case-actions", why))?;
+        super::service::check(self.disk, &self.cases).map_err(|why| ("appointments", why))?;
         self.case_sums().map_err(|why| ("case-sums", why))?;
         self.standings().map_err(|why| ("standings", why))?;
         if is_over {
@@ -176,7 +177,7 @@ impl<'w> Accounts<'w> {
     /// caller with the number of a customer is that customer.
     fn contacts(&self) -> Result<(), String> {
         let mut contacts: Vec<Interaction> = all(self.disk, Table::Interaction);
-        contacts.retain(|contact| !matches!(contact.channel, Channel::Digital(_)));
+        contacts.retain(|contact| !matches!(contact.channel, Channel::Digital(_) | Channel::Visit));
         for contact in &contacts {
             let record = contact.call.and_then(|call| self.records.get(&call));
             let wanted = record.and_then(|record| {

@@ -107,6 +107,11 @@ pub fn of_crm(change: CrmChange) -> Command {
 }
 
 fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
+    if let Some(skip) = super::service::skip_fields(state)
+        && (world.calm || world.chance.once_in(600))
+    {
+        return Some(of_crm(skip));
+    }
     let agents = || state.agents.values();
     let owing: Vec<&AgentRow> = agents().filter(|agent| agent.awaits_outcome()).collect();
     if let Some(agent) = world.chance.pick(&owing).copied()
@@ -138,6 +143,7 @@ fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
         40..=44 if state.has_level(3) => imports::import_or_undo(world, node),
         40..=64 => Some(CrmChange::Task(add_task(world, state, site::CHECK))),
         65..=69 => change_task(world, node, state),
+        70..=75 if state.has_level(3) => super::service::change_appointment(world, node, state),
         70..=84 => change_case(world, node, state),
         85..=92 => {
             // Most outcomes may be chosen, and need not.

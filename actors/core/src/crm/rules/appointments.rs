@@ -138,7 +138,10 @@ impl State {
             self.fire_case_trigger(case, CaseTrigger::AppointmentReminder);
             self.case_event("case.appointment_reminder", case, case.appointment_fields());
         }
-        if is_due(booking.no_show_at) {
+        // A wrong date must not free every slot, and a restore may have lost the real outcome.
+        let is_doubtful =
+            self.meta.clock.is_unconfirmed() || booking.no_show_at <= self.meta.restored_at;
+        if is_due(booking.no_show_at) && !is_doubtful {
             let change = (case.id, AppointmentChange::NoShow);
             // It cannot fail: the appointment is booked, and has started.
             let _ = self.change_appointment(rows, &case.tenant, change, WrittenBy::Exchange);

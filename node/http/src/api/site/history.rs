@@ -9,7 +9,7 @@ use strowger_api as api;
 use strowger_api::ops::SiteHistoryQuery;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::scan::scan_all;
-use strowger_core::security::access::AuditRow;
+use strowger_core::security::access::{AuditRow, Role};
 use strowger_core::security::tenure::NameKind;
 use strowger_core::state::engine::store::site_key;
 use strowger_core::state::{SiteRow, decode_row};
@@ -62,10 +62,13 @@ pub async fn list(
     } else {
         limits::PAGE_MAX
     };
+    let mut editor = edits::editor(&context)?;
+    // Diffs hide secrets, so an auditor reads them in full.
+    editor.is_admin |= Principal::current()?.role == Role::Auditor;
     let history = History {
         context: &context,
         active,
-        editor: edits::editor(&context)?,
+        editor,
         with_diff,
     };
     let oldest = history.last_before(period.start).await? + 1;

@@ -13,6 +13,7 @@ use strowger_core::acd::agent::AgentState;
 use strowger_core::call::CallRow;
 use strowger_core::ids::{Extension, TenantId};
 use strowger_core::ports::Table;
+use strowger_core::security::access::Role;
 use strowger_core::site::{FlowStep, Site};
 use strowger_core::state::command::{Command, Reply, SiteApply};
 use strowger_core::state::engine::store::{
@@ -26,7 +27,7 @@ use strowger_service::error::{ApiError, Body};
 use strowger_service::idempotency;
 use strowger_service::named::JsonResult;
 use strowger_service::reader::{Bypass, Unscoped};
-use strowger_service::security::principal::set_audit_target;
+use strowger_service::security::principal::{Principal, set_audit_target};
 use strowger_service::site::inactive_level;
 use strowger_service::{NodeContext, tenant};
 use strowger_site as site;
@@ -560,6 +561,17 @@ pub async fn current(
 ) -> JsonResult<api::SiteVersion> {
     let row = context.site_row()?;
     let mut shown = version(&row, row.version, part.file.is_none());
+    let bearer = Principal::current()?;
+    if bearer.role == Role::Auditor {
+        if part.file.is_some() {
+            return Err(context.forbid(
+                &bearer,
+                "may not read the site's files, which can hold PINs",
+            ));
+        }
+        shown.text = site::edit::redact::redact_site_text(&row.text);
+        shown.files.clear();
+    }
     if let Some(path) = part.file {
         shown.content = Some(files::read_base64(&context, &row.site, &path).await?);
     }

@@ -2,9 +2,10 @@
 // leaves the call without one.
 
 import { appointment, dayAfter, say } from '../say.js';
+import { Appointment } from './appointment.js';
 import { selected } from './conversations.js';
 import { askTime, choose } from './dialog.js';
-import { focus } from './store.js';
+import { focus, store } from './store.js';
 import { Button, Field, Icon, Panel, SaveStatus, html } from './ui.js';
 /** @import { Case, CaseEdits, CaseKind, Desk, Draft } from './types.js' */
 
@@ -90,6 +91,13 @@ export function CustomFields(kind, card, values, onChange) {
   });
 }
 
+/** Opens the drafted case at once, because an appointment needs one. @param {Desk} desk @returns {Promise<Case>} */
+async function openDraftedCase(desk) {
+  const opened = await store.link.write('POST', '/v1/cases', { ...draftOf(desk).case, call: desk.call?.id }, false);
+  edit(desk, { case: { case: opened.id } });
+  return opened;
+}
+
 /** @param {Desk} desk */
 export function CaseDraft(desk) {
   const { case: drafted, next } = draftOf(desk);
@@ -106,6 +114,7 @@ export function CaseDraft(desk) {
       (text) => editCase(desk, { [field]: text }), { maxlength: 250 })}
     ${kind && CustomFields(kind, desk.card, drafted?.fields, (fields) => editCase(desk, { fields }))}
     ${at && html`<p class="inline">${Icon('calendar-clock')}${say('calls_again', { time: appointment(at) })}</p>`}
+    ${(kind || existing) && Appointment(existing, { create: () => openDraftedCase(desk) })}
     <p class="row">
       ${existing && Button(say('key_close_too'), () => toggleClosing(desk), { key, pressed: drafted?.state === 'closed' })}
       ${(drafted || next) && Button(say('discard'), () => edit(desk, { case: null, next: null }))}

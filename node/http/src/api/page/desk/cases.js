@@ -1,6 +1,7 @@
 // The agent's cases between calls, most urgent first.
 
 import { appointment, moment, say } from '../say.js';
+import { Appointment } from './appointment.js';
 import { caseName } from './case-draft.js';
 import { confirm } from './dialog.js';
 import { attempt, inform, redraw, send, store } from './store.js';
@@ -127,6 +128,7 @@ export function CaseDetails(desk, buttons) {
   return Panel('case-details', caseName(one), html`
     <p class="row">${buttons}</p>
     ${Facts(Object.entries(one.fields ?? {}))}
+    ${Appointment(one, { onChange: (changed) => ([loaded, selectedId] = [changed, changed.id]) })}
     <form class="inline" onSubmit=${submitting(() => addNote(one))}>
       ${SearchBox('case-note', say('case_note'), notes.get(one.id) ?? '', (text) => notes.set(one.id, text),
         { maxlength: 500, onFocus })}

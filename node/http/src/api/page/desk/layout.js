@@ -13,10 +13,11 @@ import { KeyFieldQuestion } from './key-field.js';
 import { DueLeads, Lead } from './leads.js';
 import { NotificationsButton } from './notifications.js';
 import { PhonePanel } from './phone-panel.js';
+import { RequiredFields, missingFields } from './required-fields.js';
 import { Offer, ScreenPop } from './screen-pop.js';
 import { Script } from './script.js';
 import { partyName, stageName, stageOf } from './stage.js';
-import { store } from './store.js';
+import { hasFocus, store } from './store.js';
 import { ThreadDetails } from './thread-details.js';
 import { OverviewButton, OwnedList, ThreadList } from './thread-list.js';
 import { ThreadPanel } from './thread-panel.js';
@@ -101,6 +102,7 @@ function Workspace(desk) {
 
 /** @param {Desk} desk @param {Conversation} conversation */
 const Guidance = (desk, conversation) => servesCustomer(desk) && [
+  conversation.call.state === 'wrap_up' && RequiredFields(desk),
   conversation.call.state === 'wrap_up' ? Outcomes(desk, conversation) : Script(desk),
   Offer(desk, ANSWERED.includes(stageOf(desk))),
 ];
@@ -110,7 +112,7 @@ const FollowUp = (desk, conversation) => [
   CaseDraft(desk),
   Lead(desk, conversation),
   html`<p class="row">${Buttons(desk, 'work')}</p>`,
-  servesCustomer(desk) && KeyFieldQuestion(desk),
+  servesCustomer(desk) && (!missingFields(desk).length || hasFocus('missing-answer')) && KeyFieldQuestion(desk),
   conversation.call.state === 'wrap_up' && Campaigns(desk),
 ];
 

@@ -2,6 +2,7 @@
 
 import { newId } from '../link.js';
 import { clock, say } from '../say.js';
+import { Appointment } from './appointment.js';
 import { CustomFields, caseName } from './case-draft.js';
 import { compose, senders } from './compose.js';
 import { choose, openForm } from './dialog.js';
@@ -59,6 +60,7 @@ function WrapUp(thread) {
       ${Button(say('key_transfer'), () => transfer(thread), { id: 'thread-transfer' })}
     </p>
     ${context?.case && html`<p class="inline">${Icon('clipboard-list')}${caseName(context.case)}</p>`}
+    ${context?.case && Appointment(context.case, { onChange: (changed) => (context.case = changed), options: { owner: thread } })}
     <form class="stack" onSubmit=${submitting(() => closeThread(thread))}>
       ${outcomes.length > 0 && Select('thread-outcome', say('outcome'), local.outcome, (outcome) => thread.remember({ outcome }),
         ['', ...outcomes].map((path) => [path, path.replaceAll('/', ' / ')]), { required: context?.outcome_required })}

@@ -83,8 +83,8 @@ export function Timeline(desk, thread) {
 /** @param {Desk} desk @param {Contact} contact */
 function PastContact(desk, contact) {
   const { channel, disposition } = contact;
-  const ending = !(channel in CHANNEL_ICONS && disposition.startsWith('self')) && say(channel === 'message' ? 'left_message' : `ended_${disposition}`);
-  const origin = channel === 'callback' ? say('called_back') : joined(channel in CHANNEL_ICONS && say(`channel_${channel}`), contact.campaign);
+  const ending = channel !== 'visit' && !(channel in CHANNEL_ICONS && disposition.startsWith('self')) && say(channel === 'message' ? 'left_message' : `ended_${disposition}`);
+  const origin = channel === 'callback' ? say('called_back') : joined((channel in CHANNEL_ICONS || channel === 'visit') && say(`channel_${channel}`), contact.campaign);
   const duration = disposition === 'abandoned' ? contact.waited_ms : contact.talk_ms;
   return html`
     <li>

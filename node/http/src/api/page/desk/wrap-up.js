@@ -3,6 +3,7 @@
 import { say } from '../say.js';
 import { draftOf } from './case-draft.js';
 import { selected } from './conversations.js';
+import { missingFields } from './required-fields.js';
 import { hasFocus, redraw, send, warn } from './store.js';
 import { Button, Key, Panel, SaveStatus, digit, html, joined, withValue } from './ui.js';
 /** @import { Conversation } from './conversations.js' */
@@ -21,7 +22,9 @@ export async function finish(desk, outcome) {
   const { call, note, draft, lead } = conversation;
   // The cluster would otherwise commit an older draft, which the agent may have discarded.
   const [isDraftSaved] = await Promise.all([draft.flush(), note.flush(), lead.flush()]);
-  if (isDraftSaved) await send({ type: 'end_talk', call: call.id, outcome, note: note.value?.text, ...draftOf(desk) });
+  // The outcome is kept while required fields prolong wrap-up.
+  const done = outcome && missingFields(desk).length ? false : undefined;
+  if (isDraftSaved) await send({ type: 'end_talk', call: call.id, outcome, done, note: note.value?.text, ...draftOf(desk) });
   else warn(joined(say('key_case'), draft.status));
   isFinishing = false;
 }

@@ -1,0 +1,89 @@
+//! Team leads and auditors.
+
+use serde_json::json;
+
+use super::access::AT_WORK;
+use super::{Bench, SITE, bench, upload};
+
+/// Agents a1 and c1 share a queue, and are in these teams.
+async fn apply_teams(bench: &Bench, a1: &str, c1: &str) {
+    let mailbox = "[[mailbox]]\nextension = '1001'\npin = '739152'\n";
+    let text = format!("{SITE}team = '{a1}'\n{AT_WORK}team = '{c1}'\n{mailbox}");
+    let site = upload(&text, &[], false);
+    let (status, _, text) = bench.ask("POST", "/v1/site", Some(&site)).await;
+    assert_eq!(status, 200, "{text}");
+}
+
+async fn read(bench: &Bench, token: &str, path: &str) -> String {
+    let (status, _, text) = bench.ask_as(Some(token), "GET", path, None).await;
+    assert_eq!(status, 200, "{path}: {text}");
+    text
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn team_lead_supervises_only_the_team_in_a_shared_queue() {
+    let bench = bench().await;
+    apply_teams(&bench, "day", "night").await;
+    let day = bench
+        .token(json!({"role": "team_lead", "teams": ["day"]}))
+        .await;
+    let night = bench
+        .token(json!({"role": "team_lead", "teams": ["night"]}))
+        .await;
+    let call = bench.call().await;
+    bench.agent_answers(call).await;
+    let repair = json!({"kind": "repair", "owner": "agent:c1"});
+    bench.ask("POST", "/v1/cases", Some(&repair)).await;
+    for path in ["/v1/agents", "/v1/calls", "/v1/cases", "/v1/board"] {
+        assert!(read(&bench, &night, path).await.contains("c1\""), "{path}");
+        assert!(!read(&bench, &day, path).await.contains("c1\""), "{path}");
+    }
+    let pause = json!({"id": "x", "type": "agent_pause", "agent": "c1", "reason": ""});
+    for (token, expected) in [(&day, 403), (&night, 200)] {
+        assert_eq!(
+            bench.status(token, "POST", "/v1/commands", &pause).await.0,
+            expected
+        );
+    }
+    apply_teams(&bench, "day", "day").await;
+    assert!(read(&bench, &day, "/v1/agents").await.contains("c1\""));
+    apply_teams(&bench, "day", "night").await;
+    assert_eq!(
+        read(&bench, &night, "/v1/agents").await,
+        "[]",
+        "the name was reused"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn auditor_reads_without_secrets_and_changes_nothing() {
+    let bench = bench().await;
+    apply_teams(&bench, "day", "night").await;
+    let ann = json!({"name": "Ann"});
+    bench.ask("PUT", "/v1/customers/C1", Some(&ann)).await;
+    let auditor = bench.token(json!({"role": "auditor"})).await;
+    for (path, expected) in [
+        ("/v1/audit", "site apply"),
+        ("/v1/site", "night"),
+        ("/v1/site/history?diff=true", "night"),
+        ("/v1/tokens", "auditor"),
+        ("/v1/customers/C1", "Ann"),
+    ] {
+        let text = read(&bench, &auditor, path).await;
+        assert!(
+            text.contains(expected) && !text.contains("739152"),
+            "{path}: {text}"
+        );
+    }
+    for (method, path) in [
+        ("PUT", "/v1/customers/C1"),
+        ("POST", "/v1/commands"),
+        ("GET", "/v1/backup"),
+    ] {
+        assert_eq!(
+            bench.status(&auditor, method, path, &ann).await.0,
+            403,
+            "{path}"
+        );
+    }
+}
