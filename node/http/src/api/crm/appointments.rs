@@ -12,6 +12,7 @@ use strowger_core::state::command::CrmChange;
 use strowger_core::time::TimeMs;
 use strowger_service::crm::customers::{non_blank, page_limit};
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency::committed_reply;
 use strowger_service::reader::Reader;
 
 use crate::api::call::cdrs::parse_range;
@@ -85,6 +86,10 @@ pub async fn book(
     Body(request): Body<api::NewAppointment>,
 ) -> Result<Json<api::Case>, ApiError> {
     let case = writable_case(&reader, &id)?;
+    // A resumed request may have taken the last free slot itself.
+    if let Some(reply) = committed_reply() {
+        return reader.committed_case(reply, 0).await.map(Json);
+    }
     let slot = reader.blocking(move |reader| reader.resolve_slot(&request.station, &request.start));
     commit(&reader, case.id, AppointmentChange::Book(slot.await??)).await
 }
@@ -95,6 +100,9 @@ pub async fn edit(
     Body(edit): Body<api::AppointmentEdit>,
 ) -> Result<Json<api::Case>, ApiError> {
     let case = writable_case(&reader, &id)?;
+    if let Some(reply) = committed_reply() {
+        return reader.committed_case(reply, 0).await.map(Json);
+    }
     let state = edit.state.as_deref().map(parse_state).transpose()?;
     let change = match (edit.start, edit.station, state) {
         (Some(start), station, None) => {

@@ -11,6 +11,7 @@ use strowger_platform::secrets::generate_token_secret;
 use strowger_service::crm::customers::non_blank;
 use strowger_service::desktop::notes;
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency::pinned;
 use strowger_service::reader::Reader;
 
 use crate::api::call::cdrs::parse_time;
@@ -63,8 +64,8 @@ pub async fn record(
     }
     let visit = OnSiteVisit {
         customer: customer.id.clone(),
-        reference: reference.unwrap_or_else(generate_token_secret),
-        at,
+        reference: pinned("reference", reference.unwrap_or_else(generate_token_secret)),
+        at: pinned("at", at),
         duration_ms,
         direction,
         agent: reader

@@ -9,6 +9,7 @@ use strowger_core::desktop::notes::FieldSkipReason;
 use strowger_core::state::command::CrmChange;
 use strowger_platform::fault::code;
 use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency::prepare_response;
 use strowger_service::reader::Reader;
 
 use crate::api::commands::parse_call_id;
@@ -42,6 +43,8 @@ pub async fn skip(
         }
     };
     reader.permit_call_write(call)?;
+    let response = json!({ "call": call.to_string() });
+    prepare_response(&response);
     let key = (agent.tenant, agent.id);
     reader
         .propose(None, CrmChange::SkipFields(key.1.clone(), call, reason))
@@ -51,5 +54,5 @@ pub async fn skip(
             row.is_none_or(|row| row.missing_fields().is_empty())
         })
         .await;
-    Ok(Json(json!({ "call": call.to_string() })))
+    Ok(Json(response))
 }
