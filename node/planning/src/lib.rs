@@ -2,6 +2,7 @@
 //!
 //! Nothing here reads the cluster's state, so offline commands and nodes give the same results.
 
+pub mod asterisk;
 pub mod erlang;
 pub mod forecast;
 pub mod limits;

@@ -1,6 +1,6 @@
 //! Reads a CDR export or another table with one row per call. Each row is played, counted as skipped, or refused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::SignedDuration;
 use jiff::civil::Date;
@@ -10,6 +10,17 @@ use strowger_table::{CellFormat, Error, Field, Row, Schema, Table, fold};
 
 use crate::limits;
 use crate::time::{self, Clock};
+
+/// Folded dispositions of callers who hung up, beside `abandon…` and the words for no.
+const ABANDONED: &str = "noanswer unanswered missed hang 放弃 未接";
+/// Those of calls that left a queue in another way.
+const DIVERTED: &str =
+    "overflowed callbacktaken nodelost selfservice busy failed congestion rejected";
+const ANSWERED: &str = "answered answer agent completed connected handled 接通 已接";
+
+fn is_among(words: &str, word: &str) -> bool {
+    words.split(' ').any(|one| one == word)
+}
 
 /// Where a caller wants to go, in the file's words. Absent values are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,6 +42,8 @@ pub struct Record {
     pub wait_ms: Option<u64>,
     pub patience_ms: Option<u64>,
     pub is_abandoned: bool,
+    /// Neither answered nor abandoned.
+    pub is_diverted: bool,
     /// The length of a call that reached no queue.
     pub unqueued_ms: Option<u64>,
 }
@@ -40,8 +53,18 @@ pub struct CallList {
     /// In order of arrival.
     pub records: Vec<Record>,
     pub profiles: Vec<Profile>,
+    pub unknown_dispositions: BTreeSet<String>,
     /// Rows that are not inbound traffic, by reason.
     pub skipped: BTreeMap<&'static str, usize>,
+}
+
+impl CallList {
+    pub fn disposition_warning(&self) -> Option<String> {
+        let words = crate::input::list(self.unknown_dispositions.iter().map(String::as_str));
+        (!self.unknown_dispositions.is_empty()).then(|| {
+            format!("unknown dispositions count as answered (write `abandoned` otherwise): {words}")
+        })
+    }
 }
 
 pub fn schema() -> Schema {
@@ -99,6 +122,10 @@ pub fn read(table: &Table, clock: &Clock, day: Date) -> Result<CallList, Error> 
         if let Some(reason) = cells.skip_reason() {
             *list.skipped.entry(reason).or_default() += 1;
             continue;
+        }
+        if !cells.has_known_disposition() {
+            list.unknown_dispositions
+                .insert(excerpt(cells.text("disposition")));
         }
         let profile = *known
             .entry(cells.profile()?)
@@ -162,6 +189,20 @@ impl Cells<'_> {
         }
     }
 
+    fn disposition(&self) -> String {
+        fold(self.text("disposition").trim_end_matches(".0"))
+    }
+
+    fn has_known_disposition(&self) -> bool {
+        let word = self.disposition();
+        word.is_empty()
+            || word.starts_with("abandon")
+            || parse_bool(&word).is_some()
+            || [ABANDONED, DIVERTED, ANSWERED]
+                .iter()
+                .any(|words| is_among(words, &word))
+    }
+
     fn profile(&self) -> Result<Profile, Error> {
         let [number, queue, dtmf, priority, mut trunk] =
             ["to", "queue", "dtmf", "priority", "trunk"].map(|field| self.text(field).to_owned());
@@ -183,9 +224,10 @@ impl Cells<'_> {
 
     fn record(&self, profile: usize, clock: &Clock, day: Date) -> Result<Record, Error> {
         let at = self.arrival(clock, day)?;
-        let disposition = fold(self.text("disposition").trim_end_matches(".0"));
-        let is_abandoned =
-            disposition.starts_with("abandon") || parse_bool(&disposition) == Some(false);
+        let disposition = self.disposition();
+        let is_abandoned = disposition.starts_with("abandon")
+            || is_among(ABANDONED, &disposition)
+            || parse_bool(&disposition) == Some(false);
         let talk_ms = self.duration("talk_ms")?.or(self.duration("talk_s")?);
         let has_talked = |ms: &u64| {
             *ms > 0
@@ -207,6 +249,7 @@ impl Cells<'_> {
             wait_ms: self.duration("wait_ms")?.or(self.duration("wait_s")?),
             patience_ms: self.duration("patience_s")?,
             is_abandoned,
+            is_diverted: is_among(DIVERTED, &disposition),
             unqueued_ms: ended.map(|ended| ended.saturating_sub(at).min(limits::DURATION_MS)),
         })
     }

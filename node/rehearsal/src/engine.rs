@@ -1,5 +1,6 @@
 //! One run: a discrete-event loop around the state machine. Only live calls and running totals are kept.
 
+mod breaks;
 mod failures;
 mod parties;
 mod totals;
@@ -31,6 +32,7 @@ const DRAIN_MS: u64 = 3 * DAY;
 
 enum Event<'r> {
     Act(Action),
+    Break(&'r strowger_core::ids::AgentId, breaks::BreakStep),
     /// A phone answers.
     Answer(CallId, LegId),
     /// Holds only while the call's phase has this serial number.
@@ -63,6 +65,7 @@ pub struct Engine<'r> {
     state: State,
     now: u64,
     agenda: Agenda<'r>,
+    breaks: breaks::Breaks<'r>,
     live: BTreeMap<CallId, LiveCall<'r>>,
     /// Callers who wait for a callback, by their original call.
     callbacks: BTreeMap<CallId, Party<'r>>,
@@ -78,6 +81,7 @@ impl<'r> Engine<'r> {
         rehearsal: &'r Rehearsal<'r>,
         scenario: &'r Scenario,
         callers: &'r [Caller],
+        run: usize,
     ) -> Result<Run, OperatorError> {
         let mut engine = Self {
             rehearsal,
@@ -86,6 +90,7 @@ impl<'r> Engine<'r> {
             state: State::default(),
             now: rehearsal.traffic.start,
             agenda: Agenda::default(),
+            breaks: breaks::Breaks::default(),
             live: BTreeMap::new(),
             callbacks: BTreeMap::new(),
             changed: Vec::new(),
@@ -93,6 +98,7 @@ impl<'r> Engine<'r> {
             run: Run::new(rehearsal.intervals.len()),
         };
         engine.start(scenario)?;
+        engine.start_breaks(run);
         for (index, caller) in callers.iter().enumerate() {
             while engine.step(caller.at) {}
             engine.arrive(index, caller);
@@ -199,6 +205,7 @@ impl<'r> Engine<'r> {
             Event::Observe(call, _, observation) => self.observe(call, vec![observation]),
             Event::HangUp(call, _) => self.hang_up(call),
             Event::Answer(call, leg) => self.answer(call, leg),
+            Event::Break(agent, step) => self.advance_break(agent, step),
             Event::Fail(component) => self.fail(component),
             Event::Recover(component) => self.recover(component),
             Event::Act(action) => {

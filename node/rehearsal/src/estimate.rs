@@ -29,6 +29,12 @@ impl Estimate {
         Some(Self::rounded((*replay)?, spread(&samples)))
     }
 
+    /// The mean of replays with different breaks, and the range of a single one.
+    pub fn of_replays(values: &[Option<f64>]) -> Option<Self> {
+        let values: Vec<f64> = values.iter().flatten().copied().collect();
+        (!values.is_empty()).then(|| Self::rounded(mean(&values), spread(&values)))
+    }
+
     pub fn excludes_zero(self) -> bool {
         self.margin.is_some_and(|margin| self.value.abs() > margin)
     }

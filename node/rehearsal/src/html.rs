@@ -134,7 +134,10 @@ fn tile(metric: &Metric) -> Tile {
         ),
         detail: margin
             .map(|margin| format!("± {}", bare(margin)))
-            .unwrap_or_default(),
+            .into_iter()
+            .chain(metric.recorded.map(|_| text::recorded(metric)))
+            .collect::<Vec<_>>()
+            .join(", "),
     }
 }
 
@@ -211,6 +214,17 @@ fn charts(scenario: &ScenarioReport, baseline: Option<&ScenarioReport>) -> Vec<C
     levels.extend(
         baseline.map(|baseline| level("Scenario 1", Mark::Dashed, Colour::Black, baseline)),
     );
+    let recorded = intervals
+        .iter()
+        .map(|interval| interval.recorded_service_level.map(|level| level * 100.0));
+    if recorded.clone().any(|level| level.is_some()) {
+        levels.push(Series::new(
+            "Recorded",
+            Mark::Dashed,
+            Colour::Orange,
+            recorded,
+        ));
+    }
     vec![
         Chart::new("Calls", &labels, calls),
         Chart::new("Service level", &labels, levels).percent(),

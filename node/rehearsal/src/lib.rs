@@ -12,9 +12,12 @@ mod input;
 mod ivr;
 mod limits;
 mod options;
+mod presence;
+mod recorded;
 mod report;
 mod routes;
 mod scenario;
+mod shrinkage;
 mod site;
 mod text;
 mod time;
@@ -38,7 +41,8 @@ use self::scenario::Rehearsal;
 /// An input file or option is invalid, or the report cannot be written.
 pub fn run(options: &RehearseOptions) -> Result<(), OperatorError> {
     options.check_report_path()?;
-    let rehearsal = Rehearsal::read(options)?;
+    let mut rehearsal = Rehearsal::read(options)?;
+    shrinkage::calibrate(&mut rehearsal)?;
     let runs = play(&rehearsal)?;
     let report = Report::new(&rehearsal, &runs);
     let failed = |error: String| {
@@ -81,8 +85,12 @@ fn play(rehearsal: &Rehearsal<'_>) -> Result<Vec<Run>, OperatorError> {
                 while let Some((scenario, run, result)) =
                     jobs.get(next.fetch_add(1, Ordering::Relaxed))
                 {
-                    let callers = rehearsal.traffic.draw(rehearsal.options.seed, *run);
-                    result.get_or_init(|| Engine::play(rehearsal, scenario, &callers));
+                    let callers = rehearsal.traffic.draw(
+                        rehearsal.options.seed,
+                        *run,
+                        *run == 0 || rehearsal.has_shrinkage(),
+                    );
+                    result.get_or_init(|| Engine::play(rehearsal, scenario, &callers, *run));
                 }
             });
         }

@@ -12,3 +12,5 @@ pub const RUNS: i64 = 200;
 pub const THREADS: usize = 8;
 /// Names in one warning; the rest are counted.
 pub const NAMES_SHOWN: usize = 10;
+/// Rows of recorded agent states, which are held in memory; a call causes about four.
+pub const AGENT_STATES: u64 = 8_000_000;

@@ -9,17 +9,31 @@ use strowger_platform::fault::{OperatorError, code};
 use crate::{limits, time};
 
 /// The options of `strowgerd rehearse`.
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 pub struct RehearseOptions {
     /// Site file
     #[arg(long, value_name = "FILE")]
     pub(crate) site: PathBuf,
-    /// CDR export, forecast (start,calls) or table of calls; CSV or Excel
+    /// CDR export, forecast (start,calls) or table of calls, in CSV or Excel; or Asterisk's queue log or CDR file
     #[arg(long, value_name = "FILE")]
     pub(crate) calls: PathBuf,
     /// Shift plan; by default all agents work throughout
     #[arg(long, value_name = "FILE")]
     pub(crate) shifts: Option<PathBuf>,
+    /// Recorded agent states, or Asterisk's queue log, instead of a shift plan
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["shifts", "date"])]
+    pub(crate) agent_states: Option<PathBuf>,
+    /// Share of the planned working time that is lost to unplanned breaks and absence, such as 20%
+    #[arg(long, value_name = "PERCENT", value_parser = crate::shrinkage::parse)]
+    pub(crate) shrinkage: Option<f64>,
+    /// Measure the shrinkage on these past calls, whose days the shift plan must also cover
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "shifts",
+        conflicts_with = "shrinkage"
+    )]
+    pub(crate) shrinkage_from: Option<PathBuf>,
     /// Alternative site file or shift plan (.csv, .xlsx); repeat it to change both
     #[arg(long, value_name = "FILE")]
     pub(crate) compare: Vec<PathBuf>,
@@ -98,6 +112,8 @@ impl RehearseOptions {
         let mut inputs = [&self.site, &self.calls]
             .into_iter()
             .chain(&self.shifts)
+            .chain(&self.agent_states)
+            .chain(&self.shrinkage_from)
             .chain(&self.compare);
         if let Ok(report) = self.html.canonicalize()
             && inputs.any(|input| input.canonicalize().is_ok_and(|input| input == report))

@@ -7,6 +7,7 @@ use strowger_core::statistics::tally::{Formula, StatsCounters};
 
 use crate::engine::{Outcome, Run};
 use crate::estimate::Estimate;
+use crate::recorded::RecordedCalls;
 use crate::scenario::{Rehearsal, Scenario};
 use crate::time::HOUR;
 
@@ -47,6 +48,9 @@ pub struct Metric {
     /// From the baseline, paired by run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub difference: Option<Estimate>,
+    /// The call list's own figure; only in the baseline.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recorded: Option<f64>,
 }
 
 /// In display order; an object in JSON.
@@ -74,6 +78,8 @@ pub struct Interval {
     /// Blocked or dropped.
     pub lost: Option<f64>,
     pub service_level: Option<f64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recorded_service_level: Option<f64>,
 }
 
 #[derive(Serialize)]
@@ -108,6 +114,8 @@ pub struct Report {
     pub input: Input,
     pub seed: u64,
     pub runs: usize,
+    /// The share of planned working time that was lost.
+    pub shrinkage: f64,
     /// Of all figures, without file names.
     pub hash: String,
     pub warnings: Vec<String>,
@@ -133,7 +141,8 @@ impl Report {
             }
             .report()
         });
-        let scenarios: Vec<ScenarioReport> = reports.collect();
+        let mut scenarios: Vec<ScenarioReport> = reports.collect();
+        add_recorded(rehearsal, &mut scenarios[0]);
         let figures: Vec<_> = scenarios
             .iter()
             .map(|one| (&one.totals, &one.outcomes, &one.queues, &one.intervals))
@@ -147,6 +156,7 @@ impl Report {
             options.ring as f64 / 1e3,
             options.callback_percent
         ));
+        assumptions.push(crate::shrinkage::assumption(rehearsal));
         let input = Input {
             file: options.calls.display().to_string(),
             is_forecast: traffic.is_forecast(),
@@ -174,6 +184,11 @@ impl Report {
             input,
             seed: options.seed,
             runs: rehearsal.runs,
+            shrinkage: if rehearsal.has_shrinkage() {
+                rehearsal.shrinkage
+            } else {
+                0.0
+            },
             hash,
             warnings,
             scenarios,
@@ -181,6 +196,31 @@ impl Report {
             real: REAL,
             modelled: MODELLED,
         }
+    }
+}
+
+/// Puts the call list's own figures beside the baseline's.
+fn add_recorded(rehearsal: &Rehearsal<'_>, report: &mut ScenarioReport) {
+    let (recorded, baseline) = (RecordedCalls::count(rehearsal), &rehearsal.scenarios[0]);
+    let fill = |metrics: &mut Metrics, tally: &StatsCounters, formula: Formula| {
+        for (metric, (_, value)) in metrics.0.iter_mut().zip(QUEUE_METRICS) {
+            if ["service_level", "abandon_rate", "asa_s"].contains(&metric.key) {
+                metric.recorded = value(tally, formula);
+            }
+        }
+    };
+    fill(&mut report.totals, &recorded.total, formula(baseline));
+    for (queue, spec) in &baseline.centre.model.site.queues {
+        if let Some((metrics, tally)) = report
+            .queues
+            .get_mut(queue.as_str())
+            .zip(recorded.queues.get(queue))
+        {
+            fill(metrics, tally, spec.sl_formula);
+        }
+    }
+    for (index, tally) in &recorded.intervals {
+        report.intervals[*index].recorded_service_level = service_level(tally, formula(baseline));
     }
 }
 
@@ -317,6 +357,7 @@ impl Analysis<'_> {
                                 as f64,
                         )
                     }),
+                    recorded_service_level: None,
                     lost: mean(&|run| Some(run.lost[index] as f64)),
                     service_level: mean(&|run| {
                         service_level(&run.intervals[index], formula(scenario))
@@ -352,6 +393,7 @@ impl Analysis<'_> {
             unit,
             estimate: self.estimate(runs.iter().map(|run| value(scenario, run))),
             difference,
+            recorded: None,
         }
     }
 
@@ -359,6 +401,8 @@ impl Analysis<'_> {
         let values: Vec<Option<f64>> = values.collect();
         if self.rehearsal.traffic.is_forecast() {
             Estimate::of_runs(&values)
+        } else if self.rehearsal.has_shrinkage() {
+            Estimate::of_replays(&values)
         } else {
             Estimate::of_replay(&values)
         }
@@ -366,7 +410,7 @@ impl Analysis<'_> {
 }
 
 /// The queues' common service-level formula, or the default if they differ.
-fn formula(scenario: &Scenario) -> Formula {
+pub fn formula(scenario: &Scenario) -> Formula {
     let mut formulas = scenario
         .centre
         .model
@@ -380,7 +424,7 @@ fn formula(scenario: &Scenario) -> Formula {
         .unwrap_or_default()
 }
 
-fn service_level(tally: &StatsCounters, formula: Formula) -> Option<f64> {
+pub fn service_level(tally: &StatsCounters, formula: Formula) -> Option<f64> {
     ratio(tally.service_level(formula, tally.departures())?, 1_000)
 }
 

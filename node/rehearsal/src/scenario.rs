@@ -7,11 +7,12 @@ use std::sync::Arc;
 use jiff::civil::{Date, date};
 use jiff::tz::TimeZone;
 use strowger_core::ids::AgentId;
-use strowger_planning::shifts::{self, Shift};
+use strowger_planning::shifts;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_table::{Error, Options, Source, Table};
 
 use crate::failure::{Component, Failure};
+use crate::presence::{self, WorkPeriod};
 use crate::routes::Routes;
 use crate::site::{ModelSite, UNLIMITED_TRUNK};
 use crate::time::{Clock, MINUTE};
@@ -32,6 +33,8 @@ pub struct Rehearsal<'o> {
     pub traffic: Traffic,
     pub scenarios: Vec<Scenario>,
     pub runs: usize,
+    /// The share of planned working time that is lost.
+    pub shrinkage: f64,
     /// The starts of the report's intervals.
     pub intervals: Vec<u64>,
     pub warnings: Vec<String>,
@@ -49,11 +52,16 @@ pub struct Centre {
     pub routes: Routes,
     /// When agents sign in and out.
     pub work: Vec<(AgentId, u64, u64)>,
+    /// Those times are recorded, so shrinkage does not apply.
+    pub is_recorded: bool,
 }
 
+/// A shift plan, or recorded agent states.
 struct ShiftPlan<'p> {
     file: &'p Path,
-    shifts: Vec<Shift>,
+    periods: Vec<WorkPeriod>,
+    first_day: Option<Date>,
+    is_recorded: bool,
     notes: Vec<String>,
 }
 
@@ -71,11 +79,11 @@ impl<'o> Rehearsal<'o> {
         let model = ModelSite::read(&options.site, options.nodes)?;
         let clock = Clock(TimeZone::get(&model.site.timezone).unwrap_or(TimeZone::UTC));
         let reader = input::table_options(options, &model.site);
-        let plan = options
-            .shifts
-            .as_ref()
-            .map(|file| ShiftPlan::read(file, &reader, &clock))
-            .transpose()?;
+        let plan = match (&options.shifts, &options.agent_states) {
+            (Some(file), _) => Some(ShiftPlan::read(file, &reader, &clock)?),
+            (None, Some(file)) => Some(ShiftPlan::recorded(file, &reader, &clock)?),
+            (None, None) => None,
+        };
         let other_plan = other_plans
             .first()
             .map(|file| ShiftPlan::read(file, &reader, &clock))
@@ -83,8 +91,7 @@ impl<'o> Rehearsal<'o> {
         let first_shift = plan
             .iter()
             .chain(&other_plan)
-            .flat_map(|plan| &plan.shifts)
-            .map(|shift| shift.day)
+            .filter_map(|plan| plan.first_day)
             .min();
         let day = options.date.or(first_shift).unwrap_or(DEFAULT_DAY);
         let traffic = Traffic::read(options, reader, &clock, day)
@@ -94,6 +101,7 @@ impl<'o> Rehearsal<'o> {
             runs: options
                 .runs
                 .map_or((DEFAULT_CALLS / traffic.calls).clamp(1, 20), usize::from),
+            shrinkage: options.shrinkage.unwrap_or(0.0),
             intervals: clock.intervals(traffic.start, traffic.end),
             warnings: traffic
                 .notes
@@ -118,6 +126,11 @@ impl<'o> Rehearsal<'o> {
             rehearsal.runs = rehearsal.runs.max(COMPARISON_RUNS);
         }
         Ok(rehearsal)
+    }
+
+    /// True if breaks are drawn at random in some scenario.
+    pub fn has_shrinkage(&self) -> bool {
+        self.shrinkage > 0.0 && self.scenarios.iter().any(|one| !one.centre.is_recorded)
     }
 
     fn warn(&mut self, file: &Path, what: &str) {
@@ -150,9 +163,15 @@ impl<'o> Rehearsal<'o> {
                 "no caller accepts a callback without --callback-percent",
             );
         }
+        let is_recorded = plan.is_some_and(|plan| plan.is_recorded);
+        let staffing = if is_recorded {
+            "agent states"
+        } else {
+            "shifts"
+        };
         let (name, work) = match plan {
             Some(plan) => (
-                format!("{name}, shifts from {}", plan.file.display()),
+                format!("{name}, {staffing} from {}", plan.file.display()),
                 self.work(plan, file, &model)?,
             ),
             None => (
@@ -174,6 +193,7 @@ impl<'o> Rehearsal<'o> {
                 model,
                 routes,
                 work,
+                is_recorded,
             }),
             failures: Vec::new(),
         });
@@ -188,15 +208,16 @@ impl<'o> Rehearsal<'o> {
     ) -> Result<Vec<(AgentId, u64, u64)>, OperatorError> {
         let mut work: Vec<(AgentId, u64, u64)> = Vec::new();
         let mut unknown = BTreeSet::new();
-        for shift in plan.shifts.iter().filter(|shift| shift.activity.is_none()) {
-            let Some(agent) = model.agent(&shift.agent) else {
-                unknown.insert(shift.agent.as_str());
+        for (name, from, to) in &plan.periods {
+            let Some(agent) = model.agent(name) else {
+                unknown.insert(name.as_str());
                 continue;
             };
-            let [from, to] =
-                [shift.start, shift.end].map(|time| self.clock.instant(time).unwrap_or(0));
+            let (from, to) = (*from, *to);
             match work.last_mut() {
-                Some(last) if last.0 == *agent && last.2 == from => last.2 = to,
+                Some(last) if last.0 == *agent && (last.1..=last.2).contains(&from) => {
+                    last.2 = last.2.max(to)
+                }
                 _ if to > from.max(self.traffic.start) => work.push((agent.clone(), from, to)),
                 _ => {}
             }
@@ -276,10 +297,35 @@ impl<'p> ShiftPlan<'p> {
         )
         .map_err(failed)?;
         let shifts = shifts::read(&table, Some(&clock.0)).map_err(failed)?;
+        let periods = shifts
+            .iter()
+            .filter(|shift| shift.activity.is_none())
+            .map(|shift| {
+                let [from, to] =
+                    [shift.start, shift.end].map(|time| clock.instant(time).unwrap_or(0));
+                (shift.agent.clone(), from, to)
+            });
         Ok(Self {
             file,
-            shifts,
+            periods: periods.collect(),
+            first_day: shifts.iter().map(|shift| shift.day).min(),
+            is_recorded: false,
             notes: table.notes,
+        })
+    }
+
+    fn recorded(file: &'p Path, reader: &Options, clock: &Clock) -> Result<Self, OperatorError> {
+        let periods =
+            presence::read(file, reader, clock).map_err(|error| input::input_error(file, error))?;
+        Ok(Self {
+            file,
+            first_day: periods
+                .iter()
+                .map(|(_, from, _)| clock.local(*from).date())
+                .min(),
+            periods,
+            is_recorded: true,
+            notes: Vec::new(),
         })
     }
 }

@@ -53,6 +53,7 @@ impl ModelSite {
         for queue in site.queues.values_mut() {
             // Agents choose a required outcome within the wrap-up time.
             queue.outcome = OutcomeRule::Asked;
+            queue.required_fields.clear();
         }
         let aliases = agent_aliases(&site);
         connect_phones(&mut site);

@@ -58,10 +58,11 @@ pub fn summary(report: &Report) -> String {
 
 fn row(metric: &Metric) -> String {
     format!(
-        "  {:<26}{:<19} {}",
+        "  {:<26}{:<19} {}{}",
         metric.label,
         value(metric),
-        difference(metric)
+        difference(metric),
+        recorded(metric)
     )
 }
 
@@ -121,6 +122,9 @@ pub fn method(report: &Report) -> String {
         (true, runs) => {
             format!("Means of {runs} runs with Poisson arrivals, ± the 95 % confidence interval.")
         }
+        (false, runs) if report.shrinkage > 0.0 => {
+            format!("Means of {runs} replays with random breaks, ± the 95 % range of a single one.")
+        }
         (false, runs) => format!(
             "One replay, ± the 95 % confidence interval from {} bootstrap samples of the calls.",
             runs - 1
@@ -139,6 +143,23 @@ pub fn value(metric: &Metric) -> String {
         || "-".to_owned(),
         |estimate| figure(estimate, metric.unit, " %"),
     )
+}
+
+pub fn recorded(metric: &Metric) -> String {
+    let text = |value: f64| {
+        figure(
+            Estimate {
+                value,
+                margin: None,
+            },
+            metric.unit,
+            " %",
+        )
+    };
+    metric
+        .recorded
+        .map(|value| format!("recorded {}", text(value)))
+        .unwrap_or_default()
 }
 
 pub fn difference(metric: &Metric) -> String {

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use jiff::civil::Date;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
+use strowger_planning::asterisk::CallLog;
 use strowger_planning::series::{self, Series};
 use strowger_table::{Error, Options, Source, Table};
 
@@ -65,6 +66,8 @@ impl Traffic {
             ..reader
         };
         let source = Source::open(&options.calls)?;
+        let log = CallLog::read(&source, &clock.0)?;
+        let source = log.as_ref().map_or(source, CallLog::to_table);
         let mut table = Table::open(&source, &calls::schema(), &reader)?;
         let has_time_headings = table
             .columns
@@ -83,6 +86,10 @@ impl Traffic {
         };
         traffic.rows = table.row_count;
         traffic.notes.extend_from_slice(&table.notes);
+        traffic
+            .notes
+            .extend(log.into_iter().flat_map(|log| log.notes));
+        traffic.notes.extend(traffic.list.disposition_warning());
         traffic.ignored_columns = table.ignored().into_iter().map(str::to_owned).collect();
         traffic.set_period(options.date, clock)?;
         traffic.fit(options);
@@ -227,8 +234,8 @@ impl Traffic {
         ]
     }
 
-    /// The callers of a run, by arrival. Run 0 of a call list replays it; the others are bootstrap samples.
-    pub fn draw(&self, seed: u64, run: usize) -> Vec<Caller> {
+    /// The callers of a run, by arrival. A call list is either replayed or resampled.
+    pub fn draw(&self, seed: u64, run: usize, is_replay: bool) -> Vec<Caller> {
         let key = blake3::hash([seed, run as u64].map(u64::to_le_bytes).as_flattened());
         let mut random = Xoshiro256PlusPlus::from_seed(*key.as_bytes());
         let records = &self.list.records;
@@ -240,7 +247,7 @@ impl Traffic {
                     let record = &records[totals.partition_point(|total| *total < wanted)];
                     (record, record.at, record.at + interval_ms)
                 }
-                None if run == 0 => (&records[index], records[index].at, records[index].at),
+                None if is_replay => (&records[index], records[index].at, records[index].at),
                 None => {
                     let record = &records[(pick * records.len() as f64) as usize];
                     let from = record.at - record.at % RESAMPLING_MS;
@@ -290,7 +297,7 @@ impl Traffic {
 
     /// The minute in which the busy hour has had a quarter of its calls.
     pub fn peak(&self) -> u64 {
-        let callers = self.draw(0, 0);
+        let callers = self.draw(0, 0, true);
         let hours = callers.iter().enumerate().map(|(index, first)| {
             (
                 callers.partition_point(|caller| caller.at < first.at + HOUR) - index,

@@ -118,6 +118,7 @@ mod recording;
 mod recover;
 mod redial;
 mod rehearse;
+mod rehearse_history;
 mod remote_agents;
 mod renewal;
 mod repair;

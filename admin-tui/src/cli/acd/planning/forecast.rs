@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use strowger_api::{Forecast, ops};
+use strowger_planning::asterisk::CallLog;
 use strowger_planning::forecast::{self, Holidays, Request};
 use strowger_planning::limits::HORIZON_DAYS_MAX;
 use strowger_planning::series::{self, Series};
 use strowger_planning::{local_time, period};
-use strowger_table::Locale;
+use strowger_table::{Locale, Table};
 
 use super::{charts, print_list, print_notes};
 use crate::cli::Session;
@@ -20,7 +21,7 @@ use crate::render::{Output, shape};
 /// Selects a forecast.
 #[derive(Debug, clap::Args)]
 pub struct ForecastArgs {
-    /// Work offline from a table with the columns start and calls, instead of the cluster's statistics
+    /// Work offline from a table with the columns start and calls, or Asterisk's queue log or CDR file
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
     /// Days to forecast; 7 by default, 28 in a backtest
@@ -125,10 +126,14 @@ impl FormatArgs {
             sheet: self.sheet.clone(),
             encoding: self.encoding.clone(),
         };
-        let table = args.open(
-            &series::schema(),
-            &args.options_in(Locale::default(), &self.notation),
-        )?;
+        let source = args.source()?;
+        let log = CallLog::read(&source, &zone.cloned().unwrap_or(TimeZone::UTC));
+        if let Some(log) = log.map_err(|error| args.failure(error))? {
+            return Ok(log.series(zone));
+        }
+        let options = args.options_in(Locale::default(), &self.notation);
+        let table = Table::open(&source, &series::schema(), &options)
+            .map_err(|error| args.failure(error))?;
         let series = Series::read(&table, zone).map_err(|error| args.failure(error))?;
         if table.ignored().is_empty() {
             print_notes(&table.notes);

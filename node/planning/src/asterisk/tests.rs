@@ -1,0 +1,61 @@
+//! Both formats give one call per queue entry.
+
+use super::CallResult::{Abandoned, Answered};
+use super::*;
+
+const QUEUE_LOG: &str = "1800000000|NONE|NONE|NONE|QUEUESTART|
+1800000005|x|sales|PJSIP/1001|ADDMEMBER|
+1800000010|1.1|sales|NONE|ENTERQUEUE||555|1
+1800000020|1.2|sales|NONE|ENTERQUEUE||556|2
+1800000030|1.1|sales|PJSIP/1001|CONNECT|20|1.3|2
+1800000060|1.2|sales|NONE|ABANDON|1|2|40
+1800000090|1.1|sales|PJSIP/1001|COMPLETECALLER|20|60|1
+1800000095|NONE|sales|PJSIP/1001|PAUSE|lunch
+";
+
+const MASTER: &str = r#""","555","s","in","""Li, A"" <555>","SIP/t-1","SIP/2-2","Queue","sales,t","2027-01-15 08:00:10",,"",15,0,"NO ANSWER","BILLING"
+"","556","s","in","556","SIP/t-3","","Queue","sales,t","2027-01-15 08:00:20","","",40,40,"ANSWERED","BILLING"
+"","555","s","in","""Li, A"" <555>","SIP/t-1","SIP/1-4","Queue","sales,t","2027-01-15 08:00:25","","",65,60,"ANSWERED","BILLING"
+"","1","2","office","1","SIP/1-5","SIP/2-6","Dial","SIP/2","2027-01-15 08:05:00","","",9,5,"ANSWERED","BILLING"
+"#;
+
+fn read(text: &str) -> Result<Option<CallLog>, Error> {
+    CallLog::read(&Source::from(text.as_bytes()), &TimeZone::UTC)
+}
+
+#[test]
+fn queue_log_and_cdrs_give_the_same_calls() {
+    let [log, cdrs] = [QUEUE_LOG, MASTER].map(|text| read(text).expect("valid").expect("a log"));
+    let calls: Vec<_> = log
+        .calls
+        .iter()
+        .map(|call| (call.result, call.wait_s, call.talk_s))
+        .collect();
+    assert_eq!(
+        calls,
+        [(Answered, Some(20), Some(60)), (Abandoned, Some(40), None)]
+    );
+    assert_eq!(log.calls, cdrs.calls);
+    let (_, from, to) = &log.presence[0];
+    assert_eq!(to.as_second() - from.as_second(), 90);
+    let points: Vec<_> = cdrs.series(None).points().collect();
+    assert_eq!(
+        points,
+        [(jiff::civil::date(2027, 1, 15).at(8, 0, 0, 0), 2.0)]
+    );
+}
+
+#[test]
+fn other_tables_pass_and_damaged_lines_are_named() {
+    assert!(
+        read("start,calls\n2027-01-15 08:00,3\n")
+            .expect("valid")
+            .is_none()
+    );
+    for (text, line) in [(QUEUE_LOG, 9), (MASTER, 5)] {
+        assert_eq!(
+            read(&format!("{text}18000")).expect_err("damaged").line,
+            Some(line)
+        );
+    }
+}

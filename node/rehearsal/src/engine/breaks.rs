@@ -1,0 +1,98 @@
+//! Shrinkage as unplanned breaks. A break waits for the end of a call and then takes its full length, so a busy agent
+//! loses the same share of time as an idle one.
+
+use std::collections::BTreeMap;
+
+use strowger_core::acd::agent::AgentState;
+use strowger_core::ids::AgentId;
+use strowger_core::state::command::Action;
+
+use super::{Engine, Event};
+use crate::time::MINUTE;
+
+const BREAK_MS: u64 = 5 * MINUTE;
+/// How often an agent who is due for a break is checked for having finished the call.
+const POLL_MS: u64 = 2_000;
+
+pub(super) enum BreakStep {
+    /// The break of this cycle is due.
+    Due(u64),
+    /// The call or the break may be over.
+    Check,
+}
+
+#[derive(Default)]
+pub(super) struct Breaks<'r> {
+    run: usize,
+    /// The agents who are on a break or about to be, with the time that they have yet to take.
+    owed_ms: BTreeMap<&'r AgentId, u64>,
+}
+
+impl<'r> Engine<'r> {
+    pub(super) fn start_breaks(&mut self, run: usize) {
+        self.breaks.run = run;
+        let site = self.site;
+        if self.rehearsal.shrinkage > 0.0 && !self.centre.is_recorded {
+            for agent in site.agents.keys() {
+                self.schedule_break(agent, 0);
+            }
+        }
+    }
+
+    /// An agent has one break per cycle, at a random point that is the same in every scenario.
+    fn schedule_break(&mut self, agent: &'r AgentId, cycle: u64) {
+        let (rehearsal, run) = (self.rehearsal, self.breaks.run);
+        let hash =
+            blake3::hash(format!("{} {run} {agent} {cycle}", rehearsal.options.seed).as_bytes());
+        let [high, low, ..] = *hash.as_bytes();
+        let cycles = cycle as f64 + f64::from(u16::from_be_bytes([high, low])) / 65_536.0;
+        let offset = (cycles * BREAK_MS as f64 / rehearsal.shrinkage) as u64;
+        let at = rehearsal.traffic.start.saturating_add(offset);
+        if at < rehearsal.traffic.end {
+            self.agenda
+                .add(at, Event::Break(agent, BreakStep::Due(cycle)));
+        }
+    }
+
+    pub(super) fn advance_break(&mut self, agent: &'r AgentId, step: BreakStep) {
+        if let BreakStep::Due(cycle) = step {
+            self.schedule_break(agent, cycle + 1);
+            if let Some(owed) = self.breaks.owed_ms.get_mut(agent) {
+                *owed += BREAK_MS;
+                return;
+            }
+        }
+        let owed = self.breaks.owed_ms.remove(agent).unwrap_or(BREAK_MS);
+        let row = self
+            .state
+            .agents
+            .get(&(self.site.tenant.clone(), agent.clone()));
+        let Some(row) = row.filter(|row| row.signed_in) else {
+            return;
+        };
+        let (is_requested, has_begun) = (
+            row.paused.is_some(),
+            self.state.agent_state(row) == AgentState::Paused,
+        );
+        let (wait_ms, left_ms) = match (owed, is_requested) {
+            (0, false) => return,
+            (0, true) => {
+                return self.handle(Event::Act(Action::Ready {
+                    agent: agent.clone(),
+                }));
+            }
+            (_, false) => {
+                self.handle(Event::Act(Action::Pause {
+                    agent: agent.clone(),
+                    reason: String::new(),
+                }));
+                (1, owed)
+            }
+            (_, true) if has_begun => (owed, 0),
+            (_, true) => (POLL_MS, owed),
+        };
+        self.breaks.owed_ms.insert(agent, left_ms);
+        self.agenda
+            .add(self.now + wait_ms, Event::Break(agent, BreakStep::Check));
+    }
+}

@@ -1,0 +1,70 @@
+//! What the call list itself records, counted with the baseline site's service-level targets.
+
+use std::collections::BTreeMap;
+
+use strowger_core::ids::QueueName;
+use strowger_core::statistics::tally::{Fact, StatsCounters};
+
+use crate::scenario::Rehearsal;
+
+#[derive(Default)]
+pub struct RecordedCalls {
+    pub total: StatsCounters,
+    pub queues: BTreeMap<QueueName, StatsCounters>,
+    /// By the index of the report's interval in which the wait ended.
+    pub intervals: BTreeMap<usize, StatsCounters>,
+}
+
+impl RecordedCalls {
+    pub fn count(rehearsal: &Rehearsal<'_>) -> Self {
+        let (mut recorded, centre) = (Self::default(), &rehearsal.scenarios[0].centre);
+        let queues = &centre.model.site.queues;
+        for record in rehearsal
+            .traffic
+            .list
+            .records
+            .iter()
+            .filter(|record| record.unqueued_ms.is_none())
+        {
+            // The file does not say where a call went that `--to` distributes.
+            let [queue, other] = [0.0, 0.999_999].map(|draw| {
+                centre
+                    .routes
+                    .select(record.profile, draw)
+                    .0
+                    .navigator
+                    .queue
+                    .as_ref()
+            });
+            let spec = queue
+                .and_then(|queue| queues.get(queue))
+                .or(queues.values().next());
+            let Some((wait_ms, spec)) = record.wait_ms.zip(spec) else {
+                continue;
+            };
+            let (in_target, short) = (wait_ms <= spec.sl_ms, wait_ms < spec.short_abandon_ms);
+            let count = |tally: &mut StatsCounters| {
+                tally.entered += 1;
+                tally.record(match (record.is_abandoned, record.is_diverted) {
+                    (true, _) => Fact::Abandoned { in_target, short },
+                    (false, true) => Fact::Overflowed,
+                    (false, false) => Fact::Answered { wait_ms, in_target },
+                });
+            };
+            let later = rehearsal
+                .intervals
+                .partition_point(|start| *start <= record.at + wait_ms);
+            count(&mut recorded.total);
+            count(
+                recorded
+                    .intervals
+                    .entry(later.saturating_sub(1))
+                    .or_default(),
+            );
+            if let Some(queue) = queue.filter(|_| queue == other) {
+                count(recorded.queues.entry(queue.clone()).or_default());
+            }
+        }
+        recorded
+    }
+}

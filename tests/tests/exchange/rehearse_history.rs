@@ -1,0 +1,83 @@
+//! Rehearsal with recorded agent states, shrinkage and Asterisk's logs.
+
+use serde_json::Value;
+use strowger_tests::rehearsal::Rehearsal;
+
+fn total(report: &Value, metric: &str, field: &str) -> f64 {
+    report["scenarios"][0]["totals"][metric][field]
+        .as_f64()
+        .expect("a number")
+}
+
+#[test]
+fn recorded_pause_reproduces_the_recorded_service_level() {
+    let files = Rehearsal::of_queue(1, 0, []);
+    files.write(
+        "calls.csv",
+        "1800000000|1|main|NONE|ENTERQUEUE||5|1\n1800000000|1|main|SIP/a0001|CONNECT|0\n\
+         1800000030|1|main|SIP/a0001|COMPLETEAGENT|0|30|1\n1800000060|NONE|main|SIP/a0001|PAUSE|\n\
+         1800000070|2|main|NONE|ENTERQUEUE||6|1\n1800000110|2|main|NONE|ABANDON|1|1|40\n",
+    );
+    files.write(
+        "states.csv",
+        "agent,state,started_at,ended_at\na0001,ready,2027-01-15 07:59:00.250,2027-01-15 08:01:00.000\n\
+         a0001,paused,2027-01-15 08:01:00.000,2027-01-15 09:00:00.000\n",
+    );
+    for (arguments, level) in [
+        ("", 1.0),
+        ("--agent-states calls.csv", 0.5),
+        ("--agent-states states.csv", 0.5),
+    ] {
+        let report = files.report(arguments);
+        assert_eq!(
+            total(&report, "service_level", "value"),
+            level,
+            "{arguments}"
+        );
+        assert_eq!(total(&report, "service_level", "recorded"), 0.5);
+    }
+}
+
+#[test]
+fn shrinkage_takes_its_share_from_a_busy_agent() {
+    let files = Rehearsal::of_queue(1, 0, []);
+    let calls: Vec<String> = (0..200).map(|n| format!("{},240,200\n", n * 120)).collect();
+    files.write(
+        "calls.csv",
+        &format!("second,talk_s,patience_s\n{}", calls.concat()),
+    );
+    let report = files.report("--shrinkage 30% --runs 3");
+    let answered = report["scenarios"][0]["outcomes"]["answered"]["value"]
+        .as_f64()
+        .expect("a count");
+    assert!((68.0..=73.0).contains(&answered), "{answered} of 100");
+}
+
+#[test]
+fn measured_shrinkage_reproduces_the_history() {
+    let files = Rehearsal::of_queue(1, 0, []);
+    let calls: Vec<String> = (0..40)
+        .map(|n| {
+            format!(
+                "{},10,10,{}\n",
+                n * 900,
+                if n % 4 == 0 { "NO ANSWER" } else { "ANSWERED" }
+            )
+        })
+        .collect();
+    files.write(
+        "calls.csv",
+        &format!("second,wait_s,talk_s,disposition\n{}", calls.concat()),
+    );
+    files.write(
+        "plan.csv",
+        "agent,date,start,end\na0001,2027-03-01,00:00,11:00\n",
+    );
+    let report = files.report("--shifts plan.csv --shrinkage-from calls.csv --runs 10");
+    assert_eq!(total(&report, "abandon_rate", "recorded"), 0.25);
+    assert!(
+        (total(&report, "service_level", "value") - 0.75).abs() < 0.04,
+        "{report}"
+    );
+    assert!((0.18..0.36).contains(&report["shrinkage"].as_f64().expect("a share")));
+}
