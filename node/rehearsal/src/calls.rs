@@ -30,6 +30,7 @@ pub struct Profile {
     pub dtmf: String,
     pub priority: String,
     pub trunk: String,
+    pub transfer_to: String,
 }
 
 /// One call of the file.
@@ -90,6 +91,7 @@ pub fn schema() -> Schema {
         Field::new("dtmf", "keys"),
         Field::new("priority", "tier"),
         Field::new("trunk", ""),
+        Field::new("transfer_to", "transferred_to"),
         Field::new("direction", ""),
         Field::new("answered_by", ""),
         Field::new("callback", "callback_of"),
@@ -219,6 +221,7 @@ impl Cells<'_> {
             dtmf,
             priority,
             trunk,
+            transfer_to: self.text("transfer_to").to_owned(),
         })
     }
 

@@ -1,16 +1,20 @@
 //! One run: a discrete-event loop around the state machine. Only live calls and running totals are kept.
 
 mod breaks;
+mod campaigns;
+mod chats;
 mod failures;
 mod parties;
+mod rows;
 mod totals;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strowger_core::call::{self, Cause};
-use strowger_core::ids::{CallId, LegId, TrunkName};
+use strowger_core::ids::{CallId, InteractionId, LegId, TrunkName};
 use strowger_core::number::E164;
+use strowger_core::outbound::compliance::read_compliance;
 use strowger_core::site::Site;
 use strowger_core::state::command::{Action, CallArrived, Command, Observation, Reply, SiteApply};
 use strowger_core::state::{FEATURE_LEVEL, State};
@@ -18,17 +22,23 @@ use strowger_core::time::TimeMs;
 use strowger_dialplan::business_hours;
 use strowger_platform::fault::{OperatorError, code};
 
+use self::campaigns::{Dialer, OutboundCall};
+use self::chats::Visitor;
 use self::parties::{LiveCall, Party};
+use self::rows::MemoryRows;
 pub use self::totals::{Outcome, Run};
 use crate::failure::Component;
 use crate::scenario::{Centre, Rehearsal, Scenario};
 use crate::time::DAY;
-use crate::traffic::Caller;
+use crate::traffic::{Caller, Dice, exponential};
 
 /// Business hours are computed 15 days ahead.
 const HOURS_REFRESH_MS: u64 = 7 * DAY;
 /// A run ends this long after its last arrival, even if calls remain.
 const DRAIN_MS: u64 = 3 * DAY;
+/// The tick of the queue actor's pacer.
+const PACE_MS: u64 = 500;
+const REDIALS_MAX: u64 = 3;
 
 enum Event<'r> {
     Act(Action),
@@ -42,6 +52,13 @@ enum Event<'r> {
     Fail(&'r Component),
     Recover(&'r Component),
     RefreshHours,
+    Redial((usize, u64), &'r Caller),
+    /// The next round of campaigns and waiting chats.
+    Pace,
+    CalleeGivesUp(CallId, LegId),
+    EndCall(CallId),
+    Chat(Visitor),
+    CloseChat(InteractionId),
 }
 
 /// Pending events, by time and then in the order in which they were added.
@@ -73,6 +90,16 @@ pub struct Engine<'r> {
     changed: Vec<CallId>,
     /// A component is here once for each of its current failures.
     down: Vec<&'r Component>,
+    dice: Dice,
+    /// Only with campaigns or chats.
+    rows: Option<MemoryRows>,
+    dialers: Vec<Dialer<'r>>,
+    /// The leads of all campaigns so far.
+    leads: usize,
+    outbound: BTreeMap<CallId, OutboundCall>,
+    /// Chats that wait for an agent.
+    visitors: Vec<(InteractionId, Visitor)>,
+    pending_redials: u64,
     run: Run,
 }
 
@@ -95,22 +122,29 @@ impl<'r> Engine<'r> {
             callbacks: BTreeMap::new(),
             changed: Vec::new(),
             down: Vec::new(),
+            dice: Dice::of(&callers[0]),
+            rows: None,
+            dialers: Vec::new(),
+            leads: 0,
+            outbound: BTreeMap::new(),
+            visitors: Vec::new(),
+            pending_redials: 0,
             run: Run::new(rehearsal.intervals.len()),
         };
         engine.start(scenario)?;
         engine.start_breaks(run);
+        engine.start_workload(callers);
         for (index, caller) in callers.iter().enumerate() {
             while engine.step(caller.at) {}
-            engine.arrive(index, caller);
+            engine.arrive((index, 0), caller);
         }
         while engine.step(rehearsal.traffic.end) {}
         engine.run.count_agents(&engine.state, TimeMs(engine.now));
-        while !(engine.state.calls.is_empty() && engine.state.callbacks.is_empty())
-            && engine.step(rehearsal.traffic.end + DRAIN_MS)
-        {}
+        while !engine.is_drained() && engine.step(rehearsal.traffic.end + DRAIN_MS) {}
         for _ in engine.live.values().filter(|call| !call.is_counted) {
             engine.run.count(Outcome::Unfinished);
         }
+        engine.count_campaigns();
         engine.run.count_queues(&engine.state);
         for row in engine.state.canaries.values() {
             if row.rollback.is_some() {
@@ -171,6 +205,33 @@ impl<'r> Engine<'r> {
         Ok(())
     }
 
+    fn start_workload(&mut self, callers: &[Caller]) {
+        let workload = &self.rehearsal.options.workload;
+        if !(workload.leads.is_empty() && workload.chats.is_empty()) {
+            self.rows = Some(MemoryRows::default());
+            self.start_campaigns();
+            self.schedule_chats(callers);
+            self.agenda.add(self.now, Event::Pace);
+        }
+    }
+
+    fn is_drained(&self) -> bool {
+        self.state.calls.is_empty()
+            && self.state.callbacks.is_empty()
+            && self.visitors.is_empty()
+            && self.pending_redials == 0
+    }
+
+    fn count_campaigns(&mut self) {
+        let Some(rows) = &self.rows else { return };
+        for key in self.state.campaigns.keys() {
+            self.run.campaign_abandons += read_compliance(rows, key)
+                .iter()
+                .map(|day| day.abandoned)
+                .sum::<u64>();
+        }
+    }
+
     /// Handles the next change, deadline or event. If none is due by `until`, moves the clock there and returns false.
     fn step(&mut self, until: u64) -> bool {
         if let Some(call) = self.changed.pop() {
@@ -206,6 +267,21 @@ impl<'r> Engine<'r> {
             Event::HangUp(call, _) => self.hang_up(call),
             Event::Answer(call, leg) => self.answer(call, leg),
             Event::Break(agent, step) => self.advance_break(agent, step),
+            Event::Redial(attempt, caller) => {
+                self.pending_redials -= 1;
+                self.arrive(attempt, caller);
+            }
+            Event::Pace => {
+                self.review_visitors();
+                if self.now < self.rehearsal.traffic.end && self.has_quorum() {
+                    self.pace_campaigns();
+                }
+                self.agenda.add(self.now + PACE_MS, Event::Pace);
+            }
+            Event::CalleeGivesUp(call, leg) => self.give_up(call, leg),
+            Event::EndCall(call) => self.hang_up(call),
+            Event::Chat(visitor) => self.open_chat(visitor),
+            Event::CloseChat(id) => self.close_chat(id),
             Event::Fail(component) => self.fail(component),
             Event::Recover(component) => self.recover(component),
             Event::Act(action) => {
@@ -229,7 +305,8 @@ impl<'r> Engine<'r> {
     }
 
     /// The carrier tries the call's own trunk, and then hunts through the others.
-    fn arrive(&mut self, index: usize, caller: &'r Caller) {
+    fn arrive(&mut self, attempt: (usize, u64), caller: &'r Caller) {
+        let (index, is_redial) = (attempt.0, attempt.1 > 0);
         let (centre, rehearsal) = (self.centre, self.rehearsal);
         let profile = &rehearsal.traffic.list.profiles[caller.profile];
         let (route, priority) = centre.routes.select(caller.profile, caller.route_draw);
@@ -249,18 +326,37 @@ impl<'r> Engine<'r> {
                         route,
                         priority,
                         dtmf: &profile.dtmf,
+                        transfer_to: &profile.transfer_to,
+                        attempt,
                     };
-                    self.live.insert(call, LiveCall::new(party, false));
+                    self.live.insert(call, LiveCall::new(party, is_redial));
                     return;
                 }
                 Reply::CallRefused(cause)
                     if cause == Cause::CONGESTION || cause == Cause::CLIENT_QUOTA => {}
+                _ if is_redial => return,
                 Reply::CallRefused(Cause::CLOSED) => return self.run.count(Outcome::Closed),
                 _ => return self.run.count(Outcome::Rejected),
             }
         }
-        self.run.count(Outcome::Blocked);
-        self.run.lost[totals::interval(&rehearsal.intervals, self.now)] += 1;
+        if !is_redial {
+            self.run.count(Outcome::Blocked);
+            self.run.lost[totals::interval(&rehearsal.intervals, self.now)] += 1;
+        }
+        self.plan_redial(attempt, caller);
+    }
+
+    fn plan_redial(&mut self, (index, redials): (usize, u64), caller: &'r Caller) {
+        let workload = &self.rehearsal.options.workload;
+        let [draw, delay] = Dice::of(caller).roll("redial", redials);
+        if redials < REDIALS_MAX && draw * 100.0 < f64::from(workload.redial_percent) {
+            self.run.redials += 1;
+            self.pending_redials += 1;
+            self.agenda.add(
+                self.now + exponential(workload.redial_after, delay),
+                Event::Redial((index, redials + 1), caller),
+            );
+        }
     }
 
     fn invite(&self, index: usize, trunk: &TrunkName, to: &str) -> CallArrived {
@@ -294,7 +390,10 @@ impl<'r> Engine<'r> {
     }
 
     fn apply(&mut self, command: Command) -> Reply {
-        let done = self.state.dry_run(TimeMs(self.now), command);
+        let done = match &mut self.rows {
+            Some(rows) => self.state.dry_run_on(rows, TimeMs(self.now), command),
+            None => self.state.dry_run(TimeMs(self.now), command),
+        };
         self.changed.extend(done.calls);
         for (((_, subject), quarter), tally) in &done.intervals {
             self.run.count_interval(
@@ -304,6 +403,11 @@ impl<'r> Engine<'r> {
             );
         }
         for cdr in &done.cdrs {
+            if Outcome::of(cdr) == Outcome::Abandoned
+                && let Some(party) = self.live.get(&cdr.call).map(|call| call.party)
+            {
+                self.plan_redial(party.attempt, party.caller);
+            }
             let Some(call) = self.live.get_mut(&cdr.call).filter(|call| !call.is_counted) else {
                 continue;
             };

@@ -22,6 +22,7 @@ mod site;
 mod text;
 mod time;
 mod traffic;
+mod workload;
 
 use std::io::{ErrorKind, Write};
 use std::sync::OnceLock;

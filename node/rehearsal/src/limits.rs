@@ -14,3 +14,5 @@ pub const THREADS: usize = 8;
 pub const NAMES_SHOWN: usize = 10;
 /// Rows of recorded agent states, which are held in memory; a call causes about four.
 pub const AGENT_STATES: u64 = 8_000_000;
+/// Leads of one campaign, or chats of one account. Their rows are held in memory.
+pub const VOLUME: usize = 200_000;

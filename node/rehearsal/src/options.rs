@@ -46,7 +46,7 @@ pub struct RehearseOptions {
     /// Random seed; the same seed gives the same result
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(crate) seed: u64,
-    /// Runs per scenario; by default 20 for up to 800 calls, down to 1 above 8,000, and at least 6 in a comparison
+    /// Runs per scenario; by default 20 for up to 800 calls, and at least 6
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=limits::RUNS))]
     pub(crate) runs: Option<u16>,
     /// HTML report; overwritten if it exists
@@ -90,6 +90,8 @@ pub struct RehearseOptions {
     /// Nodes in the cluster
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9), help_heading = "Model")]
     pub(crate) nodes: u8,
+    #[command(flatten)]
+    pub(crate) workload: crate::workload::Workload,
     /// Read a column of the calls, given by heading or number, as this field. Repeatable
     #[arg(long, value_name = "COLUMN=FIELD", value_parser = pair, help_heading = "Tables")]
     pub(crate) map: Vec<(String, String)>,

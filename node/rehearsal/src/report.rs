@@ -12,18 +12,18 @@ use crate::scenario::{Rehearsal, Scenario};
 use crate::time::HOUR;
 
 const REAL: &str = "Dial plan, business hours, IVR menus and flows, queues, skills, priorities, overflow, callbacks, \
-    wrap-up, trunk channel limits, call failover and statistics.";
+    transfers, wrap-up, campaign pacing and blending, chat routing, trunk channel limits, call failover and statistics.";
 const MODELLED: [&str; 6] = [
     "Callers hear each IVR prompt to its end, take 0.5 s per digit and choose the shortest way to their queue. They are \
-     unknown to the CRM, do not redial and skip surveys.",
+     unknown to the CRM, and skip surveys.",
     "A lookup takes 0.2 s and a voice bot 30 s; both lead to the caller's queue. PINs are correct. TTS length is estimated from the \
      text. An announcement takes 3 s; voicemail takes 30 s and stores no message.",
-    "Agents keep to their shifts, use the full wrap-up time, and neither hold nor transfer. Extensions always answer; \
+    "Agents keep to their shifts, use the full wrap-up time, and do not hold. A transfer is blind, halfway through the talk time. Extensions always answer; \
      external numbers answer after 10 s.",
     "The carrier hunts through all inbound trunks. A site without trunks has unlimited channels.",
     "Failures are detected instantly. A trunk failure drops its calls. Loss of quorum drops and blocks all calls, although \
      a real cluster keeps established audio.",
-    "Not included: SIP, audio, Raft, disks, server load, outbound calls, campaigns, digital channels, and \
+    "Not included: SIP, audio, Raft, disks, server load, manual outbound calls, agentless campaigns, e-mail, SMS, and \
      run-time settings such as call forwarding and the blocklist.",
 ];
 
@@ -157,6 +157,7 @@ impl Report {
             options.callback_percent
         ));
         assumptions.push(crate::shrinkage::assumption(rehearsal));
+        assumptions.extend(options.workload.assumptions());
         let input = Input {
             file: options.calls.display().to_string(),
             is_forecast: traffic.is_forecast(),
@@ -173,6 +174,12 @@ impl Report {
         let mut warnings = rehearsal.warnings.clone();
         for (index, (_, runs)) in all.iter().enumerate() {
             warnings.extend(rollback_warnings(index + 1, runs));
+            warnings.extend(runs[0].idle_campaigns.iter().map(|(name, why)| {
+                format!(
+                    "scenario {}: campaign {name} dialled nobody: {why}",
+                    index + 1
+                )
+            }));
             if runs[0].outcomes[Outcome::Blocked as usize] > 0 {
                 warnings.push(format!(
                     "scenario {} blocks calls, which its service level does not count",
@@ -296,6 +303,36 @@ const RUN_METRICS: [(Name, OfRun); 6] = [
     ),
 ];
 
+const WORKLOAD_METRICS: [(Name, OfRun); 8] = [
+    (("transfers", "Transfers", Unit::Count), |run| {
+        Some(run.total.transfers as f64)
+    }),
+    (("redials", "Redials", Unit::Count), |run| {
+        Some(run.redials as f64)
+    }),
+    (("campaign_dials", "Campaign dials", Unit::Count), |run| {
+        Some(run.dials as f64)
+    }),
+    (
+        ("campaign_connects", "Campaign connects", Unit::Count),
+        |run| Some(run.connects as f64),
+    ),
+    (
+        ("campaign_abandons", "Campaign abandons", Unit::Count),
+        |run| Some(run.campaign_abandons as f64),
+    ),
+    (("chats", "Chats offered", Unit::Count), |run| {
+        Some(run.chats as f64)
+    }),
+    (("chats_answered", "Chats answered", Unit::Count), |run| {
+        Some(run.chat_queues.answered as f64)
+    }),
+    (
+        ("chats_in_target", "Chats answered in target", Unit::Count),
+        |run| Some(run.chat_queues.answered_in_target as f64),
+    ),
+];
+
 struct Analysis<'a> {
     rehearsal: &'a Rehearsal<'a>,
     own: Sample<'a>,
@@ -315,7 +352,10 @@ impl Analysis<'_> {
         let of_queues = QUEUE_METRICS.map(|(name, value)| {
             self.metric(name, |scenario, run| value(&run.total, formula(scenario)))
         });
-        let of_run = RUN_METRICS.map(|(name, value)| self.metric(name, |_, run| value(run)));
+        let of_run = RUN_METRICS
+            .into_iter()
+            .chain(WORKLOAD_METRICS)
+            .map(|(name, value)| self.metric(name, |_, run| value(run)));
         let outcomes = Outcome::ALL.map(|(outcome, key, label)| {
             self.metric((key, label, Unit::Count), |_, run| {
                 Some(run.outcomes[outcome as usize] as f64)

@@ -24,8 +24,8 @@ const DEFAULT_DAY: Date = date(2027, 2, 1);
 const CHAOS_MS: u64 = 30 * MINUTE;
 /// By default, small inputs get more runs, up to about this many calls in total.
 const DEFAULT_CALLS: usize = 16_000;
-/// The fewest default runs of a comparison, which needs confidence intervals.
-const COMPARISON_RUNS: usize = 6;
+/// The fewest default runs, which still give a usable confidence interval.
+const RUNS_MIN: usize = 6;
 
 pub struct Rehearsal<'o> {
     pub options: &'o RehearseOptions,
@@ -98,10 +98,11 @@ impl<'o> Rehearsal<'o> {
             .map_err(|error| input::input_error(&options.calls, error))?;
         let mut rehearsal = Self {
             options,
-            runs: options
-                .runs
-                .map_or((DEFAULT_CALLS / traffic.calls).clamp(1, 20), usize::from),
             shrinkage: options.shrinkage.unwrap_or(0.0),
+            runs: options.runs.map_or(
+                (DEFAULT_CALLS / traffic.calls).clamp(RUNS_MIN, 20),
+                usize::from,
+            ),
             intervals: clock.intervals(traffic.start, traffic.end),
             warnings: traffic
                 .notes
@@ -122,8 +123,9 @@ impl<'o> Rehearsal<'o> {
             )?;
         }
         rehearsal.add_failures()?;
-        if options.runs.is_none() && rehearsal.scenarios.len() > 1 {
-            rehearsal.runs = rehearsal.runs.max(COMPARISON_RUNS);
+        options.workload.check(&rehearsal.scenarios)?;
+        for warning in options.workload.file_warnings(&rehearsal.traffic) {
+            rehearsal.warn(&options.calls, &warning);
         }
         Ok(rehearsal)
     }
@@ -149,7 +151,11 @@ impl<'o> Rehearsal<'o> {
         let name = file.display().to_string();
         let routes = Routes::new(&mut model.site, &self.traffic.list.profiles, self.options)
             .map_err(|fault| fault.at(name.as_str()))?;
-        for warning in &routes.warnings {
+        let idle = self
+            .options
+            .workload
+            .site_warnings(&model.site, &self.traffic);
+        for warning in routes.warnings.iter().chain(&idle).chain(&model.unmodelled) {
             self.warn(file, warning);
         }
         let mut callbacks = model

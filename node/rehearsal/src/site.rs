@@ -13,7 +13,8 @@ use strowger_platform::fault::OperatorError;
 use strowger_site::limits::SITE_TEXT_BYTES_MAX;
 use strowger_site::{ParsedSite, files, sound};
 
-use crate::input;
+use crate::time::DAY;
+use crate::{input, workload};
 
 /// The speed of TTS: about 14 letters, or 4 CJK characters, per second.
 const LETTER_MS: u64 = 70;
@@ -27,6 +28,8 @@ pub struct ModelSite {
     pub audio_ms: BTreeMap<BlobId, u64>,
     /// In hunting order; never empty.
     pub inbound_trunks: Vec<TrunkName>,
+    /// Warnings about the settings that the model ignores.
+    pub unmodelled: Vec<String>,
     /// Agents by ID, name and extension.
     aliases: BTreeMap<String, BTreeSet<AgentId>>,
 }
@@ -45,16 +48,13 @@ impl ModelSite {
         let read = strowger_site::read(&file.display().to_string(), &text, &attachments)?;
         let audio_ms = audio_lengths(&read);
         let mut site = read.site;
+        let unmodelled = workload::unmodelled(&site);
         site.service_addresses = (1..=nodes)
             .map(|node| IpAddr::from([127, 0, 1, node]))
             .collect();
         site.takeover = FailoverMode::Address;
         site.crms.clear();
-        for queue in site.queues.values_mut() {
-            // Agents choose a required outcome within the wrap-up time.
-            queue.outcome = OutcomeRule::Asked;
-            queue.required_fields.clear();
-        }
+        model_desktops(&mut site);
         let aliases = agent_aliases(&site);
         connect_phones(&mut site);
         let inbound = site
@@ -79,6 +79,7 @@ impl ModelSite {
             site,
             audio_ms,
             inbound_trunks,
+            unmodelled,
             aliases,
         })
     }
@@ -108,6 +109,29 @@ fn agent_aliases(site: &Site) -> BTreeMap<String, BTreeSet<AgentId>> {
         }
     }
     aliases
+}
+
+/// Agents complete outcomes and fields within the wrap-up time, and accept and answer every chat. Callees are local people.
+fn model_desktops(site: &mut Site) {
+    for queue in site.queues.values_mut() {
+        queue.outcome = OutcomeRule::Asked;
+        queue.required_fields.clear();
+    }
+    for campaign in site.records.campaigns.values_mut() {
+        campaign.outcome = OutcomeRule::Asked;
+        campaign.required_fields.clear();
+        (
+            campaign.content.amd,
+            campaign.dialer.local_hours,
+            campaign.dialer.preview_ms,
+        ) = (false, false, None);
+    }
+    for account in site.accounts.values_mut() {
+        (account.auto_accept, account.reply_ms, account.idle_ms) = (true, DAY, DAY);
+    }
+    for agent in site.agents.values_mut() {
+        agent.assume_inbox = true;
+    }
 }
 
 /// Gives every extension and agent one phone that needs no registration.

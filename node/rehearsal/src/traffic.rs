@@ -33,6 +33,23 @@ pub struct Caller {
     pub callback_draw: f64,
 }
 
+/// Further random numbers of a run. Each depends only on its purpose and index, so scenarios stay paired.
+#[derive(Clone, Copy)]
+pub struct Dice(u64);
+
+impl Dice {
+    pub fn of(caller: &Caller) -> Self {
+        Self(caller.callback_draw.to_bits())
+    }
+
+    /// Uniform in 0..1.
+    pub fn roll<const N: usize>(self, purpose: &str, index: u64) -> [f64; N] {
+        let key = blake3::hash(format!("{} {purpose} {index}", self.0).as_bytes());
+        let mut random = Xoshiro256PlusPlus::from_seed(*key.as_bytes());
+        std::array::from_fn(|_| random.random())
+    }
+}
+
 #[derive(Default)]
 pub struct Traffic {
     /// In a forecast, each record is the start of an interval.
@@ -318,7 +335,7 @@ fn known_patience(record: &Record) -> Option<u64> {
 }
 
 /// Uses `libm`, whose results do not depend on the platform.
-fn exponential(mean_ms: u64, uniform: f64) -> u64 {
+pub fn exponential(mean_ms: u64, uniform: f64) -> u64 {
     (-libm::log(1.0 - uniform) * mean_ms as f64).round() as u64
 }
 

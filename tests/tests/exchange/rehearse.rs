@@ -8,6 +8,8 @@ const SITE: &str = include_str!("../../sites/rehearsal.toml");
 /// The second caller waits 100 s, the third abandons, and the fourth finds no channel.
 const BURST: &str = "start,queue,talk_s,patience_s\n09:00:00,sales,100,999\n09:00:10,sales,50,999\n\
     09:00:20,sales,50,30\n09:00:30,sales,50,999\n";
+const BLENDED: &str = "[[campaign]]\nname = 'sell'\nqueue = 'sales'\nhours = 'office'\npace = 'PACE'\n\
+    [[chat]]\nname = 'web'\nqueue = 'sales'\norigins = ['https://shop.example']\n";
 
 /// The outcomes that occurred.
 fn outcomes(scenario: &Value) -> Value {
@@ -49,6 +51,87 @@ fn a_shift_plan_may_name_agents_by_extension_or_in_another_case() {
     files.write("plan.csv", plan);
     let report = files.report("--shifts plan.csv --runs 1");
     assert_eq!(outcomes(&report["scenarios"][0]), json!({"answered": 2}));
+}
+
+fn total(scenario: &Value, metric: &str) -> f64 {
+    scenario["totals"][metric]["value"].as_f64().expect(metric)
+}
+
+#[test]
+fn transfers_split_the_talk_time_between_two_queues() {
+    // Bob is busy until 09:01:40, so the transferred caller waits.
+    let calls = "start,to,queue,talk_s,patience_s,transfer_to\n09:00:00,,support,100,999,\n09:00:30,4001,,60,999,";
+    for (column, option) in [("support", ""), ("", "--transfer sales:support=100")] {
+        let scenario =
+            &Rehearsal::new(SITE, &format!("{calls}{column}\n")).report(option)["scenarios"][0];
+        assert_eq!(outcomes(scenario), json!({"answered": 2}));
+        assert_eq!(
+            (total(scenario, "transfers"), total(scenario, "offered")),
+            (1.0, 3.0)
+        );
+        assert_eq!(scenario["queues"]["sales"]["aht_s"]["value"], 40.0);
+    }
+}
+
+#[test]
+fn abandoned_and_blocked_callers_redial() {
+    let scenario = &Rehearsal::new(SITE, BURST).report("--redial-percent 100 --redial-after 1h")["scenarios"]
+        [0];
+    assert_eq!(
+        outcomes(scenario),
+        json!({"answered": 2, "abandoned": 1, "blocked": 1})
+    );
+    assert!(
+        total(scenario, "redials") >= 2.0 && total(scenario, "offered") >= 5.0,
+        "{scenario}"
+    );
+}
+
+#[test]
+fn campaigns_and_chats_delay_callers_or_are_warned_of() {
+    let rows: String = (0..10)
+        .map(|n| format!("09:{:02}:00,sales,20,999\n", n * 3))
+        .collect();
+    let files = Rehearsal::new(SITE, &format!("start,queue,talk_s,patience_s\n{rows}"));
+    for (pace, option, metric, warning) in [
+        (
+            "predictive",
+            "--leads sell=50",
+            "campaign_connects",
+            "--chats: web",
+        ),
+        (
+            "progressive",
+            "--leads sell=50",
+            "campaign_connects",
+            "--chats: web",
+        ),
+        (
+            "preview",
+            "--leads sell=50",
+            "campaign_connects",
+            "--chats: web",
+        ),
+        (
+            "preview",
+            "--chats web=8",
+            "chats_answered",
+            "--leads: sell",
+        ),
+    ] {
+        files.write(
+            "other.toml",
+            &format!("{SITE}{}", BLENDED.replace("PACE", pace)),
+        );
+        let report = files.report(&format!("--compare other.toml --runs 1 {option}"));
+        let [plain, blended] = [0_usize, 1].map(|index| &report["scenarios"][index]);
+        assert_eq!((total(plain, metric), total(plain, "asa_s")), (0.0, 0.0));
+        assert!(
+            total(blended, metric) > 1.0 && total(blended, "asa_s") > 0.0,
+            "{pace} {option}: {report}"
+        );
+        assert!(report["warnings"].to_string().contains(warning), "{report}");
+    }
 }
 
 #[test]

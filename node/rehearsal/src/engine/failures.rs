@@ -86,7 +86,7 @@ impl<'r> Engine<'r> {
         }
     }
 
-    fn has_quorum(&self) -> bool {
+    pub(super) fn has_quorum(&self) -> bool {
         let nodes = self.rehearsal.options.nodes;
         let up = (1..=nodes).filter(|node| {
             self.down

@@ -13,7 +13,7 @@ use crate::RehearseOptions;
 use crate::ivr::take_dtmf;
 use crate::routes::Route;
 use crate::site::ModelSite;
-use crate::traffic::Caller;
+use crate::traffic::{Caller, Dice};
 
 /// Modelled durations. `report::MODELLED` states them.
 const DIGIT_MS: u64 = 500;
@@ -30,6 +30,9 @@ pub struct Party<'r> {
     pub route: &'r Route,
     pub priority: i64,
     pub dtmf: &'r str,
+    pub transfer_to: &'r str,
+    /// The caller's place in the run, and the number of earlier attempts.
+    pub attempt: (usize, u64),
 }
 
 /// What the caller experiences.
@@ -66,8 +69,9 @@ impl Phase {
 }
 
 pub struct LiveCall<'r> {
-    party: Party<'r>,
-    /// Its outcome is counted, or it is a callback and so not an input call.
+    pub party: Party<'r>,
+    is_transferred: bool,
+    /// Its outcome is counted, or it is a callback or redial and so not an input call.
     pub is_counted: bool,
     phase: Phase,
     /// Rises with each phase.
@@ -80,10 +84,11 @@ pub struct LiveCall<'r> {
 }
 
 impl<'r> LiveCall<'r> {
-    pub fn new(party: Party<'r>, is_callback: bool) -> Self {
+    pub fn new(party: Party<'r>, is_counted: bool) -> Self {
         Self {
             party,
-            is_counted: is_callback,
+            is_counted,
+            is_transferred: false,
             phase: Phase::Idle,
             serial: 0,
             rung: LegId::default(),
@@ -115,7 +120,24 @@ impl<'r> LiveCall<'r> {
         let observe = |observation| Event::Observe(row.id, serial, observation);
         match self.phase {
             Phase::Idle => {}
-            Phase::Talking => agenda.add(now + caller.talk_ms, hang_up),
+            Phase::Talking if self.is_transferred => {
+                agenda.add(now + caller.talk_ms.div_ceil(2), hang_up)
+            }
+            Phase::Talking => {
+                // This holds if the transfer is refused, or answered at once.
+                agenda.add(now + caller.talk_ms, hang_up);
+                if let Some(to) = self.transfer_target(row, options) {
+                    (self.is_transferred, self.abandons_at) = (true, None);
+                    agenda.add(
+                        now + caller.talk_ms / 2,
+                        Event::Act(Action::Transfer {
+                            call: row.id,
+                            to,
+                            by: None,
+                        }),
+                    );
+                }
+            }
             Phase::Voicemail => agenda.add(now + VOICEMAIL_MS, hang_up),
             Phase::Announcement => agenda.add(now + ANNOUNCEMENT_MS, hang_up),
             Phase::Whisper(leg) => {
@@ -148,6 +170,20 @@ impl<'r> LiveCall<'r> {
             },
             Phase::Waiting(_) => self.plan_wait(row, now, model, options, agenda),
         }
+    }
+
+    fn transfer_target(&self, row: &CallRow, options: &RehearseOptions) -> Option<String> {
+        let queue = match self.party.transfer_to {
+            "" if options.workload.transfer.is_empty() => return None,
+            "" => {
+                let [draw] = Dice::of(self.party.caller).roll("transfer", 0);
+                options
+                    .workload
+                    .transfer_target(&row.visit.as_ref()?.queue, draw)?
+            }
+            recorded => recorded,
+        };
+        Some(format!("queue:{queue}"))
     }
 
     fn plan_wait(
@@ -262,8 +298,12 @@ impl Engine<'_> {
     pub(super) fn react(&mut self, id: CallId) {
         let Some(row) = self.state.calls.get(&id) else {
             self.live.remove(&id);
+            self.outbound.remove(&id);
             return;
         };
+        if row.task.is_some() {
+            return self.react_outbound(id);
+        }
         if let Some(party) = row.callback.and_then(|origin| self.callbacks.get(&origin)) {
             self.live
                 .entry(id)

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{Cause, Disposition};
-use strowger_core::ids::QueueName;
+use strowger_core::ids::{CampaignName, QueueName};
 use strowger_core::state::State;
 use strowger_core::statistics::rules::count::uncounted_time;
 use strowger_core::statistics::tally::{StatsCounters, Subject};
@@ -45,7 +45,7 @@ impl Outcome {
         (Self::Unfinished, "unfinished", "Unfinished"),
     ];
 
-    fn of(cdr: &CdrRow) -> Self {
+    pub(super) fn of(cdr: &CdrRow) -> Self {
         let last_script = cdr
             .menus
             .last()
@@ -93,6 +93,16 @@ pub struct Run {
     pub failed_over: u64,
     /// The canaries that rolled back.
     pub rolled_back: Vec<String>,
+    pub redials: u64,
+    /// Campaign calls: dialled, connected to an agent, and abandoned.
+    pub dials: u64,
+    pub connects: u64,
+    pub campaign_abandons: u64,
+    /// The campaigns that dialled nobody, with the reason.
+    pub idle_campaigns: BTreeMap<CampaignName, String>,
+    pub chats: u64,
+    /// The sum of all queues' chats.
+    pub chat_queues: StatsCounters,
 }
 
 impl Run {
@@ -150,6 +160,8 @@ impl Run {
             if let Subject::Queue(name) = &row.subject {
                 self.total.add(&row.tally);
                 self.queues.insert(name.clone(), row.tally.clone());
+            } else if matches!(row.subject, Subject::ChannelQueue(..)) {
+                self.chat_queues.add(&row.tally);
             }
         }
     }

@@ -28,13 +28,18 @@ pub struct DryRun {
 impl State {
     /// Applies a command to a state that is not replicated.
     pub fn dry_run(&mut self, now: TimeMs, command: Command) -> DryRun {
+        self.dry_run_on(&mut NoRows, now, command)
+    }
+
+    /// The same with the rows that rules write themselves, such as campaign tasks.
+    pub fn dry_run_on(&mut self, rows: &mut dyn Rows, now: TimeMs, command: Command) -> DryRun {
         let meta = EntryMeta {
             index: self.meta.index + 1,
             stamp_ms: now.0,
         };
         self.batch.is_dry_run = true;
-        self.begin_entry(&mut NoRows, meta);
-        let reply = self.apply(&mut NoRows, command);
+        self.begin_entry(rows, meta);
+        let reply = self.apply(rows, command);
         let done = DryRun {
             reply,
             calls: self.calls.changed().copied().collect(),
