@@ -4,7 +4,7 @@
 //! Case and task follow each other: another time, owner or customer of the case changes the task, and each call for
 //! the task is noted on the case, with the time of the next one.
 
-use crate::crm::case::{Case, CaseEffect, CaseOwner};
+use crate::crm::case::{Case, CaseEffect, CaseOwner, CaseTrigger};
 use crate::limits;
 use crate::outbound::task::{NewTask, Task, keys, tasks_by_index};
 use crate::ports::Rows;
@@ -39,6 +39,11 @@ impl State {
         before: Option<&Case>,
         after: &Case,
     ) {
+        if let Some(old) = before.and_then(Case::booking)
+            && after.booking() != Some(old)
+        {
+            self.end_appointment_tasks(rows, after);
+        }
         let old = before.and_then(|before| self.promised_call(before));
         let new = self.promised_call(after);
         let is_closed = before.is_some_and(Case::is_open) && !after.is_open();
@@ -63,6 +68,29 @@ impl State {
         if let Some(new) = new {
             // The customer may be among the opt-outs. Then the owner is told of the time all the same.
             let _ = self.add_task(rows, &after.tenant, new);
+        }
+    }
+
+    /// Ends the tasks that would confirm or remind of an appointment that has moved or ended.
+    fn end_appointment_tasks(&mut self, rows: &mut dyn Rows, case: &Case) {
+        let list = keys::by_case(&case.tenant, case.id);
+        for task in tasks_by_index(rows, &case.tenant, (&list, None), limits::TASKS_OF_ONE) {
+            let spec = self
+                .site(&case.tenant)
+                .and_then(|site| site.case_kind(&case.content.kind));
+            let is_outdated = spec
+                .into_iter()
+                .flat_map(|spec| &spec.actions)
+                .any(|action| {
+                    action.name == task.why
+                        && matches!(
+                            action.on,
+                            Some(CaseTrigger::Booked | CaseTrigger::AppointmentReminder)
+                        )
+                });
+            if is_outdated || task.data.appointment.is_some() {
+                self.end_task(rows, task, "the appointment has changed".to_owned());
+            }
         }
     }
 
