@@ -83,6 +83,13 @@ fn figures_match_records(state: &State, cdrs: &[CdrRow]) {
                 wait_ms += answer.since(queued);
             }
         }
+        let exits = cdrs
+            .iter()
+            .flat_map(|cdr| &cdr.exits)
+            .chain(live().flat_map(|call| &call.exits));
+        entered += exits
+            .map(|exit| u64::from(exit.queue == *queue))
+            .sum::<u64>();
         for call in live() {
             let Some(visit) = call.visit.as_ref().filter(|visit| visit.queue == *queue) else {
                 continue;
