@@ -12,7 +12,7 @@ use crate::scenario::Scenario;
 use crate::traffic::Traffic;
 use crate::{limits, time};
 
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 pub struct Workload {
     /// Share of a queue's answered calls that are transferred to another queue. Repeatable
     #[arg(long, value_name = "FROM:TO=PERCENT", value_parser = transfer, help_heading = "Workload")]
