@@ -95,6 +95,9 @@ impl<'u> Transition<'u> {
             })
             .collect();
         self.end_dials(&ended, events);
+        if ended.iter().any(|channel| channel.leg.is_answered) {
+            events.place_originate_result(self.after.id);
+        }
         self.leave_queue(events);
         for channel in live_channels(self.after)
             .filter(|channel| !channel.leg.is_outgoing && channel.state == ChannelState::Up)

@@ -48,10 +48,14 @@ impl Manager {
                     sent = offset;
                     sleep(limits::SETUP_GAP).await;
                 }
-                Entry::Originated(index) => {
+                Entry::Originated(index, id) => {
                     let mut results = String::new();
                     let update = batch.updates.get(index);
-                    for call in update.into_iter().flat_map(|update| &update.originated) {
+                    for call in update
+                        .into_iter()
+                        .flat_map(|update| &update.originated)
+                        .filter(|call| call.id == id)
+                    {
                         self.finish_originate(call, &mut results);
                     }
                     if !results.is_empty() {

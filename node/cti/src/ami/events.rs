@@ -16,6 +16,8 @@ pub(crate) struct Events {
     pub(super) dialplan: Dialplan,
     /// The calls that have begun since the last setup gap.
     new_calls: Vec<CallId>,
+    /// The current update's Originate results that have no place yet.
+    results: Vec<(usize, CallId)>,
 }
 
 #[derive(Clone, Copy)]
@@ -23,8 +25,8 @@ pub(super) enum Entry {
     Event(Class),
     /// The place for a [`crate::limits::SETUP_GAP`].
     SetupGap,
-    /// The place for the Originate results of the update with this index.
-    Originated(usize),
+    /// The place for a call's Originate results, in the update with this index.
+    Originated(usize, CallId),
 }
 
 impl Events {
@@ -34,10 +36,15 @@ impl Events {
             ..Self::default()
         };
         for (index, update) in updates.iter().enumerate() {
-            if !update.originated.is_empty() {
-                events.mark(Entry::Originated(index));
-            }
+            events.results = update
+                .originated
+                .iter()
+                .map(|call| (index, call.id))
+                .collect();
             events = Self::serialise(update, events);
+            for call in &update.originated {
+                events.place_originate_result(call.id);
+            }
         }
         events
     }
@@ -73,6 +80,14 @@ impl Events {
         let mut message = Message::new(&mut self.text, "Event", name);
         message.put("Privilege", class.privilege());
         message
+    }
+
+    /// Clients read the outcome from the channel's state, so the result must follow its Newstate or Hangup.
+    pub(super) fn place_originate_result(&mut self, call: CallId) {
+        if let Some(position) = self.results.iter().position(|(_, id)| *id == call) {
+            let (index, _) = self.results.swap_remove(position);
+            self.mark(Entry::Originated(index, call));
+        }
     }
 
     pub(super) fn begin_call(&mut self, call: CallId) {

@@ -64,6 +64,16 @@ fn hints_and_spying(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
     crm.fails(originate, "ChannelId");
     agent.answer();
     crm.event("OriginateResponse response=Success uniqueid=crm-1 application=Dial");
+    let position = |name: &str, value: &str| {
+        crm.log
+            .iter()
+            .position(|event| {
+                event.get("uniqueid").is_some_and(|id| id == "crm-1")
+                    && event.get(name).is_some_and(|own| own == value)
+            })
+            .expect(value)
+    };
+    assert!(position("channelstatedesc", "Up") < position("event", "OriginateResponse"));
     let dial = phones.answer(crm, "carrier");
     let customer = phones.carrier.calls().pop().expect("a call");
     assert_eq!(customer.peer_message().user("From"), "1001");
