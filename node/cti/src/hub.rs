@@ -304,7 +304,6 @@ impl Audience {
                 .collect(),
             originated: all.originated.clone(),
             user_events: self.user_events(&all.user_events),
-            ..Update::default()
         };
         let count = update.calls.len()
             + update.agents.len()

@@ -44,7 +44,7 @@ impl Manager {
         for &(entry, offset) in events.entries() {
             match entry {
                 Entry::SetupGap if offset > sent && self.delivery.take_gap(batch.sessions) => {
-                    connection.write(text[sent..offset].as_bytes()).await?;
+                    connection.write(&text.as_bytes()[sent..offset]).await?;
                     sent = offset;
                     sleep(limits::SETUP_GAP).await;
                 }
@@ -67,7 +67,7 @@ impl Manager {
                 Entry::SetupGap | Entry::Event(_) => {}
             }
         }
-        connection.write(text[sent..].as_bytes()).await
+        connection.write(&text.as_bytes()[sent..]).await
     }
 }
 
