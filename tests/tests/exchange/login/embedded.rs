@@ -65,6 +65,10 @@ fn example_page_dials_and_gets_call_events() {
     click(&mut popup, "#login button");
     click(&mut frame, "#phone-on");
     frame.shows_in(SOON, "#phone-state", "ready");
+    host.click("a");
+    host.shows(SOON, "Sign in to make calls.");
+    click(&mut frame, "#do-sign_in");
+    frame.shows_in(SOON, "#state", "Ready");
 
     host.click("a");
     let outbound = phone.incoming(0, SOON).expect("click-to-dial");
@@ -78,7 +82,6 @@ fn example_page_dials_and_gets_call_events() {
     outbound.hang_up();
     host.shows(SOON, "outbound, 1004, answered, ticket 4711");
 
-    click(&mut frame, "#do-sign_in");
     let queued = phone.call(cluster.service(0), "4008");
     host.shows(SOON, "1004, queue main");
     frame.shows_in(SOON, "#phone-state", "ringing");

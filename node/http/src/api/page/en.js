@@ -194,6 +194,7 @@ export default {
   input_lost: 'Your input for the previous customer was not saved: {why}',
   dial_unknown: 'No extension or route matches this number. Check the number and its prefix.',
   dial_invalid: 'This is not a valid phone number.',
+  dial_signed_out: 'Sign in to make calls.',
   dial_busy: 'Finish the current call first.',
   dial_barred: 'Your extension may not call this number. Ask an administrator.',
   dial_no_phone: 'No phone is registered at the extension. Connect one and try again.',

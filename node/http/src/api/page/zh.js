@@ -194,6 +194,7 @@ export default {
   input_lost: '为上一位客户输入的内容未能保存：{why}',
   dial_unknown: '没有与此号码匹配的分机或路由，请检查号码及其前缀。',
   dial_invalid: '电话号码无效。',
+  dial_signed_out: '请先签入再拨打电话。',
   dial_busy: '请先结束当前通话。',
   dial_barred: '您的分机无权拨打此号码，请联系管理员。',
   dial_no_phone: '该分机没有已注册的话机，请连接话机后重试。',

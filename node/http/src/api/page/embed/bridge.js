@@ -67,6 +67,8 @@ async function dial(to, data) {
   const { desk, link } = store;
   if (!to) return { error: say('dial_invalid') };
   if (!desk?.extension) return { error: say('no_extension') };
+  // The desk does not track a signed-out agent's calls, so the host would get no events.
+  if (desk.state === 'signed_out') return { error: say('dial_signed_out') };
   if (isDialling || liveCall(desk, null)) return { error: say('dial_busy') };
   isDialling = true;
   try {
