@@ -363,6 +363,15 @@ impl Member {
             _ => {}
         }
         let after = self.queues(permanent);
+        // Not ready that results from per-queue pauses does not extend to a newly joined queue.
+        if !before.is_empty()
+            && after.len() > before.len()
+            && before
+                .iter()
+                .all(|queue| self.queue_pauses.contains_key(queue))
+        {
+            self.pause = None;
+        }
         let mut lines = Vec::new();
         for queue in before.union(&after) {
             let (was, is) = (before.contains(queue), after.contains(queue));
