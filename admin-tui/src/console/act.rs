@@ -438,6 +438,7 @@ impl App {
                     call,
                     at,
                     mode: Some(mode.to_owned()),
+                    whisper_to: None,
                 };
                 let deed = deed(what, action, None);
                 // The agent is let go, and the customer may hear the user.

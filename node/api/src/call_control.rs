@@ -116,4 +116,7 @@ pub struct CallMonitorRequest {
     /// `listen` (the default), `whisper`, `join` (barge) or `take_over`.
     #[serde(default)]
     pub mode: Option<String>,
+    /// The leg of the agent or extension that hears a whisper. By default, the call's current agent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub whisper_to: Option<String>,
 }

@@ -663,6 +663,9 @@ pub enum Action {
         /// (barge) or `take_over` (disconnects the agent).
         #[serde(default)]
         mode: Option<String>,
+        /// The leg of the agent or extension that hears a whisper. By default, the call's current agent.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        whisper_to: Option<String>,
     },
     /// Starts, resumes or pauses call recording.
     CallRecord {

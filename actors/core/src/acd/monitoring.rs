@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
-use crate::ids::{Extension, QueueName, TokenId};
+use crate::ids::{Extension, LegId, QueueName, TokenId};
 use crate::time::TimeMs;
 
 named_enum! {
@@ -33,6 +33,9 @@ pub struct CallMonitor {
     pub at: Extension,
     /// How far.
     pub mode: MonitorMode,
+    /// The only leg that hears a whisper; `None` follows the agent.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub whisper_to: Option<LegId>,
     /// The agent's phone and lists may say so.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_shown: bool,

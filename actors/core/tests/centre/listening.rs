@@ -27,6 +27,7 @@ fn listen(call: CallId, mode: MonitorMode) -> Action {
         call,
         at: Extension::from("1006"),
         mode,
+        whisper_to: None,
     }
 }
 
@@ -366,6 +367,7 @@ fn nobody_listens_where_nobody_talks() {
         call,
         at: Extension::from("1002"),
         mode: MonitorMode::Hears,
+        whisper_to: None,
     };
     let own = world.act(party);
     let why = format!("1002 takes part in {call} already");
@@ -395,4 +397,51 @@ fn a_queue_supervisor_monitors_its_campaign_calls() {
     let reply = act_for(&mut world, "support", listen(call, MonitorMode::Hears));
     world.run();
     assert_eq!(world.row(call).listeners.len(), 1, "{reply:?}");
+}
+
+fn whisper_to(world: &mut World, call: CallId, leg: LegId) -> Reply {
+    let reply = world.act(Action::Listen {
+        call,
+        at: Extension::from("1006"),
+        mode: MonitorMode::Whispers,
+        whisper_to: Some(leg),
+    });
+    world.run();
+    reply
+}
+
+#[test]
+fn a_whisper_reaches_only_the_named_leg() {
+    let mut world = phones();
+    let (call, caller, far) = talk(&mut world, "1004", "1005");
+    let own = listens(&mut world, call, MonitorMode::Hears);
+    for (target, other) in [(caller, far), (far, caller)] {
+        assert_eq!(whisper_to(&mut world, call, target), Reply::Done);
+        assert_eq!(hears(&world, call, target), mix([other, own]));
+        assert_eq!(hears(&world, call, other), mix([target]));
+    }
+}
+
+#[test]
+fn a_whisper_may_name_a_consulted_party_but_no_customer() {
+    let mut world = World::at_work(&["amy"]);
+    world.register("1005", "desk", 3_600);
+    let (call, customer, amy) = served(&mut world);
+    let own = listens(&mut world, call, MonitorMode::Hears);
+    let reply = whisper_to(&mut world, call, customer);
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)));
+    let consult = Action::Consult {
+        call,
+        to: "1005".to_owned(),
+        by: None,
+    };
+    assert_eq!(world.act(consult), Reply::Done);
+    world.run();
+    let consulted = world.leg_at(call, "sip:1005@desk");
+    world.answers(call, consulted);
+    assert_eq!(whisper_to(&mut world, call, consulted), Reply::Done);
+    assert_eq!(hears(&world, call, consulted), mix([amy, own]));
+    assert_eq!(hears(&world, call, amy), mix([consulted]));
+    hangs_up(&mut world, call, consulted);
+    assert_eq!(hears(&world, call, amy), mix([customer]));
 }

@@ -626,7 +626,12 @@ fn play(world: &mut World, step: &Step) {
             if let Some(call) = live_call(world, call) {
                 let at = Extension::from((1_000 + u32::from(at)).to_string());
                 let mode = MonitorMode::ALL[usize::from(mode)];
-                world.act(Action::Listen { call, at, mode });
+                world.act(Action::Listen {
+                    call,
+                    at,
+                    mode,
+                    whisper_to: None,
+                });
             }
         }
         Step::Forward {

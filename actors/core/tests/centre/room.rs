@@ -295,6 +295,7 @@ fn nobody_gets_into_a_room_but_by_its_door() {
         call,
         at: Extension::from("1006"),
         mode: MonitorMode::Hears,
+        whisper_to: None,
     };
     assert_eq!(world.act(listen.clone()), Reply::Done);
     world.run();

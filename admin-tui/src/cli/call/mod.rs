@@ -348,6 +348,7 @@ fn listen(session: &Session, to: MonitorTargetArgs, mode: Option<&str>) -> Resul
         call: to.id,
         at: to.at,
         mode: mode.map(str::to_owned),
+        whisper_to: None,
     })
 }
 

@@ -63,6 +63,7 @@ fn acts_on_people() -> Vec<(&'static str, Action, Option<Action>)> {
         call: first(),
         at: own("1000"),
         mode: Some(own(mode)),
+        whisper_to: None,
     };
     let weight = |weight| Action::CallPrioritize {
         call: call(),

@@ -5,7 +5,9 @@ use strowger_api as api;
 use strowger_core::acd::agent::AgentActivity;
 use strowger_core::acd::monitoring::MonitorMode;
 use strowger_core::call::CallRow;
-use strowger_core::ids::{AgentId, CallId, CustomerId, Extension, HoursName, NodeId, TrunkName};
+use strowger_core::ids::{
+    AgentId, CallId, CustomerId, Extension, HoursName, LegId, NodeId, TrunkName,
+};
 use strowger_core::pbx::follow_me::FollowMeChange;
 use strowger_core::state::command::{Action, Command};
 use strowger_core::time::TimeMs;
@@ -173,6 +175,11 @@ pub(super) fn parse_call_id(call: String) -> Result<CallId, ApiError> {
         .map_err(|_| ApiError::not_found(format!("live call {call}")))
 }
 
+fn parse_leg_id(leg: &str) -> Result<LegId, ApiError> {
+    leg.parse()
+        .map_err(|_| ApiError::not_found(format!("leg {leg}")))
+}
+
 fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
     let node = |text: String| {
         text.parse::<NodeId>()
@@ -228,12 +235,7 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
             receive,
         } => Action::SendDtmf {
             call: parse_call_id(call)?,
-            leg: leg
-                .map(|leg| {
-                    leg.parse()
-                        .map_err(|_| ApiError::not_found(format!("leg {leg}")))
-                })
-                .transpose()?,
+            leg: leg.as_deref().map(parse_leg_id).transpose()?,
             sequence: super::call::dtmf::sequence(digits, duration_ms, receive)?,
             agent: session::own_agent(),
         },
@@ -243,10 +245,16 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
         api::Action::CallReconnect { call } => Action::Reconnect {
             call: parse_call_id(call)?,
         },
-        api::Action::CallListen { call, at, mode } => Action::Listen {
+        api::Action::CallListen {
+            call,
+            at,
+            mode,
+            whisper_to,
+        } => Action::Listen {
             call: parse_call_id(call)?,
             at: Extension::from(at),
             mode: monitoring_mode(mode.as_deref())?,
+            whisper_to: whisper_to.as_deref().map(parse_leg_id).transpose()?,
         },
         api::Action::CallJoin { call, to, by } => Action::Join {
             call: parse_call_id(call)?,

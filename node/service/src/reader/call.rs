@@ -31,7 +31,7 @@ use crate::{limits, view};
 impl Reader {
     /// Notes for the audit trail whose talk it is, where the supervisor listens, and how.
     pub fn describe_monitoring(&self, action: &Action) {
-        let Action::CallListen { call, at, mode } = action else {
+        let Action::CallListen { call, at, mode, .. } = action else {
             return;
         };
         let heard = {

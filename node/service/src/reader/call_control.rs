@@ -50,7 +50,7 @@ impl Reader {
         })
     }
 
-    /// Checks a redirect or DTMF command beyond its grants.
+    /// Checks a redirect, whisper or DTMF command beyond its grants.
     pub fn permit_call_control(&self, action: &Action) -> Result<(), ApiError> {
         match action {
             // Received digits enter PINs and feature codes in another party's name.
@@ -58,6 +58,10 @@ impl Reader {
                 Err(self.forbid("may not send DTMF with `receive`"))
             }
             Action::CallDtmf { .. } => self.require_level(3, "sending DTMF"),
+            Action::CallListen {
+                whisper_to: Some(_),
+                ..
+            } => self.require_level(3, "whispering to a named leg"),
             Action::CallRedirect { .. } => self.require_level(3, "redirecting a call"),
             _ => Ok(()),
         }

@@ -3,7 +3,7 @@
 //! because its parties talk on in another one, that leg goes there too.
 //!
 //! Invariants: nobody listens in a conference room, nor outside the queues to which the supervisor's
-//! token is limited, wherever the call goes; nobody but the agent hears a whisper; a supervisor who only
+//! token is limited, wherever the call goes; a customer never hears a whisper; a supervisor who only
 //! listens changes nothing about the sound of the others; one who has joined is a party like any other,
 //! and the talk goes on with this party if the agent leaves. The record of a call names only those who
 //! could be heard: the audit trail says who has listened, to whom and until when.
@@ -98,8 +98,7 @@ impl CallRow {
             let listener = self.monitor_at(leg).filter(|_| leg.listens());
             listener.is_some_and(|one| one.mode == MonitorMode::Whispers)
         };
-        let whispering = self.legs.iter().filter(whispers).map(|leg| leg.id);
-        let whispering: BTreeSet<LegId> = whispering.collect();
+        let whispering: Vec<&LegRow> = self.legs.iter().filter(whispers).collect();
         if whispering.is_empty() {
             return own;
         }
@@ -109,8 +108,14 @@ impl CallRow {
             Audio::Mix(others) => others,
             other => return other,
         };
-        if self.coached(observed) == Some(leg.id) {
-            others.extend(whispering);
+        for supervisor in whispering {
+            let is_target = match self.monitor_at(supervisor).and_then(|one| one.whisper_to) {
+                Some(target) => target == leg.id && self.is_staff(leg),
+                None => self.coached(observed) == Some(leg.id),
+            };
+            if is_target {
+                others.insert(supervisor.id);
+            }
         }
         Audio::Mix(others)
     }
@@ -155,15 +160,20 @@ impl CallRow {
     /// True for the party that a supervisor may coach: the agent. In a call without one these are the
     /// extensions of the house, but never somebody who has called a queue.
     fn may_be_coached(&self, leg: &LegRow) -> bool {
+        self.is_staff(leg) && (self.agent.is_none() || !matches!(leg.role, LegRole::Extension(_)))
+    }
+
+    /// True for an agent, or an extension that has not called a queue.
+    fn is_staff(&self, leg: &LegRow) -> bool {
         match leg.role {
             LegRole::Agent(_) => true,
-            LegRole::Extension(_) => self.agent.is_none() && !self.is_queue_caller(leg),
+            LegRole::Extension(_) => !self.is_queue_caller(leg),
             LegRole::Caller => self.from.extension.is_some() && !self.is_queue_caller(leg),
             LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
         }
     }
 
-    /// The party that hears a whisper: the agent, the party that asks another one, or the extension that
+    /// The default target of a whisper: the agent, the party that asks another one, or the extension that
     /// was called rather than the one that calls.
     fn coached(&self, observed: &CallObserved) -> Option<LegId> {
         let rank = |leg: &LegRow| match leg.role {
@@ -196,7 +206,7 @@ impl State {
         tenant: &TenantId,
         id: CallId,
         at: Extension,
-        mode: MonitorMode,
+        (mode, whisper_to): (MonitorMode, Option<LegId>),
     ) -> Result<(), Rejection> {
         let call = self.calls.get(&id).filter(|call| call.tenant == *tenant);
         let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
@@ -206,11 +216,19 @@ impl State {
         if let Some(why) = call.closed_to(&queues, self.monitoring_queue(call)) {
             return Err(Rejection::Conflict(why));
         }
+        if let Some(target) = whisper_to
+            && !call
+                .leg(target)
+                .is_some_and(|leg| leg.is_live() && call.is_staff(leg))
+        {
+            let why = format!("cannot whisper to {target}: it is a customer's leg, or not in {id}");
+            return Err(Rejection::Conflict(why));
+        }
         let by = self.batch.author.clone().unwrap_or_default();
         if call.listener(&at).is_some() {
             let changed = self.change_listening(id, &at, mode);
             changed.map_err(Rejection::Conflict)?;
-            self.note_token(id, &at, (by, token, queues));
+            self.update_listener(id, &at, whisper_to, (by, token, queues));
             return Ok(());
         }
         let site = self.site(tenant);
@@ -235,6 +253,7 @@ impl State {
         let listener = CallMonitor {
             at,
             mode,
+            whisper_to,
             is_shown,
             auto_answer: self.batch.role == Some(Role::Admin),
             queues,
@@ -489,18 +508,19 @@ impl State {
         }
     }
 
-    /// A supervisor listens with another token from now on: its name, its id, and the queues to which it is
-    /// limited.
-    fn note_token(
+    /// Stores a repeated command's whisper target, and its token's name, id and scope.
+    fn update_listener(
         &mut self,
         id: CallId,
         at: &Extension,
+        whisper_to: Option<LegId>,
         (by, token, queues): (String, Option<TokenId>, BTreeSet<QueueName>),
     ) {
         let call = self.calls.get_mut(&id);
         let mut listeners = call.into_iter().flat_map(|call| &mut call.listeners);
         if let Some(one) = listeners.find(|one| one.at == *at) {
             (one.by, one.token, one.queues) = (by, token, queues);
+            one.whisper_to = whisper_to;
         }
     }
 

@@ -360,7 +360,12 @@ impl State {
             Action::Join { call, to, by } => {
                 self.conference_by_command(tenant, call, to, by.as_ref())
             }
-            Action::Listen { call, at, mode } => self.start_monitoring(tenant, call, at, mode),
+            Action::Listen {
+                call,
+                at,
+                mode,
+                whisper_to,
+            } => self.start_monitoring(tenant, call, at, (mode, whisper_to)),
             Action::Park { call, place, by } => {
                 self.park_by_command(tenant, call, place, by.as_ref())
             }

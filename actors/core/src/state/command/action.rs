@@ -201,6 +201,9 @@ pub enum Action {
         at: Extension,
         /// How far the supervisor takes part.
         mode: MonitorMode,
+        /// The only leg that hears a whisper; `None` follows the agent.
+        #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+        whisper_to: Option<LegId>,
     },
     /// Lets more than two parties talk.
     Join {

@@ -29,7 +29,13 @@ impl Manager {
                     || one.name().eq_ignore_ascii_case(wanted)
                     || one.unique_id() == wanted
             })
-            .min_by_key(|one| (bridged(one.call).is_empty(), one.is_holding()))
+            .min_by_key(|one| {
+                (
+                    !one.leg.is_answered,
+                    bridged(one.call).is_empty(),
+                    one.is_holding(),
+                )
+            })
             .ok_or("No such channel")?;
         let is_listening = channel
             .call
@@ -42,6 +48,7 @@ impl Manager {
             call: call.clone(),
             at: at.to_owned(),
             mode: Some(mode(options).to_owned()),
+            whisper_to: (mode(options) == "whisper").then(|| channel.leg.id.to_string()),
         };
         self.session.command(listen).await?;
         Ok((!is_listening).then_some(call))

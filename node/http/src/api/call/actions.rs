@@ -177,6 +177,7 @@ pub async fn monitor(
             call,
             at: body.at,
             mode: body.mode,
+            whisper_to: body.whisper_to,
         },
     )
     .await
