@@ -196,6 +196,9 @@ pub struct CdrRow {
     /// Set if a campaign dialled the callee.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub campaign_call: Option<CampaignCall>,
+    /// A click-to-dial call to an external number ended before the extension answered, so it has no trunk leg.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_undialled_outbound: bool,
 }
 
 impl CdrRow {
@@ -312,6 +315,7 @@ impl CdrRow {
             unowned_queues: None,
             former_queues: BTreeSet::new(),
             campaign_call: None,
+            is_undialled_outbound: false,
         }
     }
 
@@ -369,7 +373,7 @@ impl CdrRow {
 
     /// Between whom the call went.
     pub fn direction(&self) -> CdrDirection {
-        let goes_out = self.outbound_trunk().is_some();
+        let goes_out = self.outbound_trunk().is_some() || self.is_undialled_outbound;
         match (self.callback, self.direction) {
             // The customer has called over a trunk before.
             (Some(_), _) if self.trunk.is_some() || goes_out => CdrDirection::Out,

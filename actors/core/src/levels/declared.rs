@@ -69,6 +69,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("CallRow.caller_id", 3),
     ("CallRow.customer_first", 3),
     ("CallRow.dtmf", 3),
+    ("CdrRow.is_undialled_outbound", 3),
     ("Action::Listen.whisper_to", 3),
     ("Listener.whisper_to", 3),
     ("CallRow.redirected_to", 3),

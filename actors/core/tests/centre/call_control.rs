@@ -278,3 +278,62 @@ fn dtmf_goes_to_the_connected_remote_party() {
     assert_eq!(world.act(send(None)), Reply::Done);
     assert_eq!(world.row(call).dtmf.len(), 1);
 }
+
+fn click_to_dial() -> Dial {
+    Dial::new("1001".into(), "030123456".to_owned())
+}
+
+#[test]
+fn hangup_by_command_cancels_an_unanswered_outbound_call() {
+    let mut world = World::at_work(&[]);
+    for (wish, has_first_answered) in [
+        (click_to_dial(), false),
+        (click_to_dial(), true),
+        (customer_first("1001"), false),
+    ] {
+        let call = placed(&mut world, wish);
+        if has_first_answered {
+            answer_last(&mut world, call);
+        }
+        assert_eq!(world.act(Action::Hangup { call }), Reply::Done);
+        world.run();
+        let cdr = world.cdr(call);
+        assert_eq!(
+            (cdr.disposition, cdr.cause),
+            (Disposition::Abandoned, Cause::CANCELLED)
+        );
+        assert_eq!(cdr.direction().as_str(), "out");
+    }
+}
+
+#[test]
+fn click_to_dial_records_a_busy_extension() {
+    let mut world = World::at_work(&[]);
+    let call = placed(&mut world, click_to_dial());
+    let own = world.far_leg(call);
+    world.ends(call, own, Cause::BUSY);
+    let cdr = world.cdr(call);
+    assert_eq!(
+        (cdr.disposition, cdr.cause),
+        (Disposition::Busy, Cause::BUSY)
+    );
+    assert_eq!(
+        (cdr.direction().as_str(), cdr.calling_and_called().1),
+        ("out", "30123456")
+    );
+}
+
+#[test]
+fn a_dialled_customer_is_no_repeat_caller() {
+    let mut world = World::at_work(&["amy"]);
+    for _ in 0..2 {
+        let call = placed(&mut world, customer_first("4009"));
+        let customer = world.far_leg(call);
+        world.answers(call, customer);
+        world.agent_answers(call);
+        world.ends(call, customer, Cause::NORMAL);
+        world.advance(60_000);
+    }
+    let sales = world.figure("sales");
+    assert_eq!((sales.answered, sales.called_again), (2, 0));
+}

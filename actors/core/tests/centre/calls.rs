@@ -431,7 +431,7 @@ fn an_operator_ends_a_call_in_any_stage() {
         world.run();
         let expected = match stage {
             "bridged" | "held" => Disposition::Answered,
-            "queued" | "offered" => Disposition::Abandoned,
+            "ringing" | "queued" | "offered" => Disposition::Abandoned,
             _ => Disposition::Rejected,
         };
         assert_eq!(world.cdr(call).disposition, expected, "while {stage}");
@@ -449,7 +449,7 @@ fn legs_that_never_end_do_not_keep_a_call_for_ever() {
     // The owner is dead to the world: nothing runs, only the leader ticks.
     world.now += limits::CLEARING_MS;
     world.propose(Command::Tick);
-    assert_eq!(world.cdr(call).disposition, Disposition::Rejected);
+    assert_eq!(world.cdr(call).disposition, Disposition::Abandoned);
     assert!(!world.is_live(call));
 }
 

@@ -403,7 +403,7 @@ fn reason(status: u64, q850: u64) -> &'static str {
         (480, 19) => "no answer",
         (480, 20) => "no phone registered",
         (480, 21) => "closed",
-        (480, 31) => "queue removed",
+        (480, 31) => "cleared by the PBX",
         (480, 85) => "no call to retrieve",
         (480, _) => "unavailable",
         (484, _) => "incomplete number",

@@ -179,7 +179,14 @@ impl State {
         }
         let mut cdr = CdrRow::from_call(CdrId(self.mint_id()), call, self.meta.now, ending);
         if matches!(cdr.disposition, Disposition::Rejected | Disposition::Failed) {
-            cdr.line = self.letters_for_line(call);
+            cdr.line = self.access_code_length(call).unwrap_or(0);
+        }
+        if self.has_level(3)
+            && call.task.is_none()
+            && cdr.is_unanswered_originate()
+            && let Some(length) = self.access_code_length(call)
+        {
+            (cdr.line, cdr.is_undialled_outbound) = (length, true);
         }
         let talked = self.count_talk(call, Talk::for_call(call, self.meta.now).talk_ms);
         let surveyed = self.count_survey(call);
@@ -211,16 +218,14 @@ impl State {
         self.batch.cdrs.push(cdr);
     }
 
-    /// How many letters at the beginning of the dialled number only get a line outside.
-    fn letters_for_line(&self, call: &CallRow) -> usize {
-        let Some(site) = self.site(&call.tenant) else {
-            return 0;
-        };
+    /// The length of the dialled number's trunk access code; `None` unless the number is external.
+    fn access_code_length(&self, call: &CallRow) -> Option<usize> {
+        let site = self.site(&call.tenant)?;
         let is_open = |hours: &HoursName| self.is_open(&call.tenant, hours);
         match route(site, is_open, &call.from, &call.to) {
             Destination::Trunk { number, .. } | Destination::Emergency { number } => {
                 let line = call.to.strip_suffix(number.as_str());
-                line.map_or(0, str::len)
+                Some(line.map_or(0, str::len))
             }
             Destination::Extension(_)
             | Destination::Queue { .. }
@@ -230,7 +235,7 @@ impl State {
             | Destination::Parking(_)
             | Destination::Room(_)
             | Destination::Closed(_)
-            | Destination::Refused(_) => 0,
+            | Destination::Refused(_) => None,
         }
     }
 

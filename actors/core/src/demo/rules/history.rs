@@ -344,6 +344,7 @@ fn abandoned_cdr(site: &Site, call: &SyntheticCall) -> CdrRow {
         unowned_queues: None,
         former_queues: [].into(),
         campaign_call: None,
+        is_undialled_outbound: false,
         is_withheld: false,
         committed_at: None,
     }

@@ -345,17 +345,16 @@ impl State {
             && row
                 .bot_session()
                 .is_some_and(|session| session.status == BotStatus::Active);
+        // As if the calling extension had hung up.
+        let is_cancel = self.has_level(3)
+            && (row.is_ringing_first_party() && row.task.is_none()
+                || row.is_ringing() && row.from.extension.is_some());
         let ending = match (&row.ending, row.answered_at) {
             (Some(ending), _) => *ending,
             (None, Some(_)) => (Disposition::Answered, Cause::NORMAL),
             (None, None) if has_bot_spoken => (Disposition::Answered, Cause::NORMAL),
-            (None, None) => (
-                Disposition::Rejected,
-                Cause {
-                    status: 480,
-                    q850: 31,
-                },
-            ),
+            (None, None) if is_cancel => (Disposition::Abandoned, Cause::CANCELLED),
+            (None, None) => (Disposition::Rejected, Cause::REMOVED),
         };
         self.clear_call(call, ending);
         Ok(())

@@ -58,26 +58,34 @@ impl StageHandler for Originating {
         None
     }
 
-    fn on_leg_ended(&self, state: &mut State, call: CallId, _leg: &LegRow) {
+    fn on_leg_ended(&self, state: &mut State, call: CallId, ended: &LegRow) {
         let row = state.calls.get(&call);
         let rings = |leg: &LegRow| leg.is_live() && leg.want == DesiredLegState::Alert;
         if row.is_some_and(|row| !row.legs.iter().any(rings)) {
-            state.untaken(call);
+            // A campaign or case would take the refusal for the customer's.
+            let is_plain = state.has_level(3)
+                && row.is_some_and(|row| row.task.is_none() && row.case.is_none());
+            let ending = match ended.cause.filter(|cause| is_plain && cause.status >= 400) {
+                Some(cause) if matches!(cause.status, 486 | 600) => (Disposition::Busy, cause),
+                Some(cause) => (Disposition::Abandoned, cause),
+                None => UNTAKEN,
+            };
+            state.untaken(call, ending);
         }
     }
 
     fn on_deadline(&self, state: &mut State, call: CallId) {
         if self.until <= state.meta.now {
-            state.untaken(call);
+            state.untaken(call, UNTAKEN);
         }
     }
 }
 
 impl State {
     /// Nobody has picked up at the extension.
-    fn untaken(&mut self, id: CallId) {
+    fn untaken(&mut self, id: CallId, ending: (Disposition, Cause)) {
         self.task_offer_missed(id);
-        self.clear_call(id, UNTAKEN);
+        self.clear_call(id, ending);
     }
 
     /// The extension has answered: it is the caller now. The number is called, a recording played, or a text

@@ -113,6 +113,14 @@ impl State {
         let Some(call) = self.calls.get(&contact.call) else {
             return;
         };
+        // A customer whom we dialled has not called again.
+        if self.has_level(3)
+            && call
+                .caller()
+                .is_some_and(|leg| leg.is_outside_party() && leg.target.is_some())
+        {
+            return;
+        }
         let (tenant, queue) = (call.tenant.clone(), &contact.queue);
         for at in [now, now.before(limits::RESOLVED_MS)] {
             let key = contact_key(at, &tenant, queue, caller);
