@@ -1,5 +1,6 @@
 //! The screen of an agent over the real interface: from the ring to the outcome, and calls for help.
 
+mod cti;
 mod lists;
 
 use serde_json::{Value, json};

@@ -76,6 +76,8 @@ pub enum MembershipChange {
     Unpause(Option<QueueName>),
     /// Sets the penalty.
     Penalty(Option<QueueName>, u32),
+    /// Pauses for a reason, or without one unpauses, in those of these queues that the agent has joined.
+    SetPauses(Vec<QueueName>, Option<String>),
 }
 
 /// An agent's memberships, as the dispatcher needs them.

@@ -250,7 +250,7 @@ variants! {
         2: Capacity Away;
         3: NoInbox;
     }
-    crate::acd::membership::MembershipChange as MembershipChange { 3: Join Leave Pause Unpause Penalty; }
+    crate::acd::membership::MembershipChange as MembershipChange { 3: Join Leave Pause Unpause Penalty SetPauses; }
     crate::acd::monitoring::MonitorMode as Listens { 1: Hears Whispers Joins TakesOver; }
     crate::acd::skill::SkillRule as SkillRule { 1: Anyone AtLeast All Either; }
     crate::acd::wait_reason::WaitReason as Hindrance { 1: NobodyAtWork AllBusy Skills Kept; }

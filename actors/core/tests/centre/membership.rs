@@ -2,7 +2,7 @@
 
 use strowger_core::acd::agent::AgentState;
 use strowger_core::acd::membership::MembershipChange::{
-    self, Join, Leave, Pause, Penalty, Unpause,
+    self, Join, Leave, Pause, Penalty, SetPauses, Unpause,
 };
 use strowger_core::acd::membership::QueueLogin;
 use strowger_core::ids::{AgentId, QueueName};
@@ -71,6 +71,11 @@ fn changes_affect_only_the_named_queue() {
         (Join(support(), Box::default()), ([1, 1], Ready)),
         (Pause(Some(sales()), String::new()), ([1, 0], Ready)),
         (Pause(Some(support()), String::new()), ([0, 0], Paused)),
+        (SetPauses(vec![sales()], None), ([0, 1], Ready)),
+        (
+            SetPauses(vec![sales(), support()], Some(String::new())),
+            ([0, 0], Paused),
+        ),
         (Unpause(None), ([1, 1], Ready)),
         (Pause(None, String::new()), ([0, 0], Paused)),
         (Unpause(Some(sales())), ([0, 1], Ready)),

@@ -34,6 +34,17 @@ impl State {
                 }
             }
             MembershipChange::Unpause(queue) => self.unpause_in_queues(key, queue.as_ref())?,
+            MembershipChange::SetPauses(mut queues, reason) => {
+                let joined = self.selected_queues(key, None)?;
+                queues.retain(|queue| joined.contains(queue));
+                for queue in queues {
+                    let single = match reason.clone() {
+                        Some(reason) => MembershipChange::Pause(Some(queue), reason),
+                        None => MembershipChange::Unpause(Some(queue)),
+                    };
+                    self.change_membership(key, single)?;
+                }
+            }
             MembershipChange::Penalty(queue, penalty) => {
                 for queue in self.selected_queues(key, queue.as_ref())? {
                     self.update_membership(key, &queue, |member| member.penalty = penalty);

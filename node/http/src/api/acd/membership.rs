@@ -56,15 +56,11 @@ pub(crate) fn to_core_action(
             paused,
             reason,
         } => {
-            let queue = queue
-                .as_deref()
-                .map(|queue| permit_queue(reader, agent, queue))
-                .transpose()?;
             let reason = bounded(reason.as_deref())?.unwrap_or_default();
-            match *paused {
-                true => (agent, MembershipChange::Pause(queue, reason)),
-                false => (agent, MembershipChange::Unpause(queue)),
-            }
+            (
+                agent,
+                pause_change(reader, agent, queue.as_deref(), paused.then_some(reason))?,
+            )
         }
         api::Action::QueuePenalty {
             agent,
@@ -80,6 +76,37 @@ pub(crate) fn to_core_action(
         _ => return Ok(None),
     };
     Ok(Some(Action::Membership(agent.as_str().into(), change)))
+}
+
+/// Without a queue, it applies to all that are in scope. Without a reason, it unpauses.
+fn pause_change(
+    reader: &Reader,
+    agent: &str,
+    queue: Option<&str>,
+    reason: Option<String>,
+) -> Result<MembershipChange, ApiError> {
+    if queue.is_none()
+        && let Some(row) = reader.agent_row(agent)
+    {
+        let site = reader.site()?;
+        let (own, foreign): (Vec<QueueName>, Vec<QueueName>) = row
+            .joined_queues(site.agents.get(&row.id))
+            .cloned()
+            .partition(|queue| reader.works_for(&site, queue));
+        if !foreign.is_empty() {
+            if own.is_empty() {
+                return Err(reader.forbid("may pause an agent only in its own queues"));
+            }
+            return Ok(MembershipChange::SetPauses(own, reason));
+        }
+    }
+    let queue = queue
+        .map(|queue| permit_queue(reader, agent, queue))
+        .transpose()?;
+    Ok(match reason {
+        Some(reason) => MembershipChange::Pause(queue, reason),
+        None => MembershipChange::Unpause(queue),
+    })
 }
 
 fn penalty_change(

@@ -1,0 +1,105 @@
+//! What CRM connectors and the embedded desktop rely on.
+
+use serde_json::json;
+use strowger_core::call::LegRole;
+use strowger_core::ids::CallId;
+
+use super::{give, read};
+use crate::access::answered;
+use crate::{Bench, SITE, bench, text_at, upload};
+
+const CTI: &str = r#"[[extension]]
+range = "1900-1901"
+contact = "sip:{id}@127.0.0.61:5080"
+qualify_s = 0
+[[queue]]
+name = "other"
+[[agent]]
+id = "ann"
+extension = "1900"
+queues = ["main", "other"]
+signed_in = true
+[[trunk]]
+name = "carrier"
+destinations = ["sip:127.0.0.62:5080"]
+sources = ["127.0.0.62/32"]
+channels = 30
+caller_id = "fixed:+4930123450"
+[[route]]
+prefix = "9"
+strip = 1
+trunk = "carrier"
+"#;
+
+/// The bench and Ann's token.
+async fn start() -> (Bench, String) {
+    let bench = bench().await;
+    let site =
+        format!("{SITE}{CTI}").replace("[tenant]\n", "[tenant]\ncountry = \"49\"\narea = \"30\"\n");
+    let applied = upload(&site, &[], false);
+    let (status, _, text) = bench.ask("POST", "/v1/site", Some(&applied)).await;
+    assert_eq!(status, 200, "{text}");
+    let ann = bench.token(json!({"role": "agent", "agent": "ann"})).await;
+    (bench, ann)
+}
+
+async fn answer_last(bench: &Bench, call: CallId) {
+    let leg = bench.context.state.read().calls[&call]
+        .legs
+        .last()
+        .expect("a leg")
+        .id;
+    bench.observe(call, vec![answered(leg)]).await;
+}
+
+/// Dials a customer, and both parties answer.
+async fn connect(bench: &Bench, from: &str, customer_first: bool) -> CallId {
+    let body = json!({"from": from, "to": "9040555777", "customer_first": customer_first});
+    let (status, created, text) = bench.ask("POST", "/v1/calls", Some(&body)).await;
+    assert_eq!(status, 200, "{text}");
+    let call: CallId = text_at(&created, "/call").parse().expect("an id");
+    answer_last(bench, call).await;
+    answer_last(bench, call).await;
+    call
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pause_without_a_queue_stays_in_scope() {
+    let (bench, ann) = start().await;
+    let scoped = bench
+        .token(json!({"role": "supervisor", "queues": ["main"]}))
+        .await;
+    for (token, paused, expected) in [
+        (&scoped, true, [0, 1]),
+        (&ann, true, [0, 0]),
+        (&scoped, false, [1, 0]),
+    ] {
+        let pause = json!({"type": "queue_pause", "agent": "ann", "paused": paused});
+        assert_eq!(give(&bench, token, pause).await, 200);
+        let ready = ["main", "other"].map(|queue| {
+            bench
+                .context
+                .state
+                .read()
+                .free_agents(&("demo".into(), queue.into()))
+        });
+        assert_eq!(ready, expected);
+    }
+    bench.context.stop.cancel();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sent_dtmf_is_not_in_the_audit_log_or_the_call() {
+    let (bench, ann) = start().await;
+    let call = connect(&bench, "1900", false).await;
+    let dtmf = json!({"type": "call_dtmf", "call": call.to_string(), "digits": "47*11#"});
+    assert_eq!(give(&bench, &ann, dtmf).await, 200);
+    for path in ["/v1/audit", "/v1/calls"] {
+        let text = bench.get(path).await.to_string();
+        assert!(
+            text.contains(&call.to_string()) && !text.contains("47*11"),
+            "{text}"
+        );
+    }
+    bench.context.stop.cancel();
+}
