@@ -36,6 +36,8 @@ pub struct Desk {
     pub call: Option<DeskCall>,
     /// Screen pop for that call.
     pub card: Option<DeskCard>,
+    /// All live calls of the agent, oldest first, including waiting and held ones.
+    pub calls: Vec<DeskLiveCall>,
     /// The outcomes to choose from.
     pub outcomes: DeskOutcomes,
     /// Wrap-up in progress.
@@ -147,7 +149,7 @@ pub struct DeskCall {
     pub since_at: String,
     /// `out` for outbound calls and callbacks.
     pub direction: String,
-    /// Caller ID; empty if withheld. For a callback, the DID originally dialled.
+    /// Caller ID, or the transferred party; empty if withheld. For a callback, the DID originally dialled.
     pub from: String,
     /// Dialled number; for a callback, the customer's number.
     pub to: String,
@@ -190,6 +192,24 @@ pub struct DeskCall {
     pub lead: Option<DeskLead>,
     /// Secure DTMF captures in this call, with their results.
     pub secrets: Vec<SecureCaptureResult>,
+}
+
+/// An agent's part in a live call.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct DeskLiveCall {
+    /// `call_…`.
+    pub id: String,
+    /// `out` if the agent placed the call, or its external party was dialled.
+    pub direction: String,
+    /// The other party, in E.164 form if it is external; empty if withheld.
+    pub number: String,
+    /// Source queue.
+    pub queue: Option<String>,
+    /// Call data, by variable name.
+    pub call_data: std::collections::BTreeMap<String, String>,
+    /// When the agent was connected; `null` while it rings.
+    pub answered_at: Option<String>,
 }
 
 /// A sales lead, captured with the `lead` command.

@@ -119,10 +119,10 @@ pub use self::customers::{
 pub use self::dead_letters::DeadLetter;
 pub use self::desk::{
     CallNote, CallOffer, CallScriptPath, CallSummary, Desk, DeskCall, DeskCandidate, DeskCard,
-    DeskChoice, DeskClient, DeskContact, DeskDraft, DeskField, DeskHelp, DeskLead, DeskMessage,
-    DeskOutcome, DeskOutcomes, DeskParty, DeskPhone, DeskProduct, DeskQueue, DeskRecord,
-    DeskScript, DeskStep, DeskToday, DeskUnanswered, DeskWrapUp, DueLead, Faq, FieldSkipRequest,
-    RequiredField, SelectedOutcome, SkippedFields,
+    DeskChoice, DeskClient, DeskContact, DeskDraft, DeskField, DeskHelp, DeskLead, DeskLiveCall,
+    DeskMessage, DeskOutcome, DeskOutcomes, DeskParty, DeskPhone, DeskProduct, DeskQueue,
+    DeskRecord, DeskScript, DeskStep, DeskToday, DeskUnanswered, DeskWrapUp, DueLead, Faq,
+    FieldSkipRequest, RequiredField, SelectedOutcome, SkippedFields,
 };
 pub use self::desk_lists::{
     DeskConsult, DeskDestination, DeskDirectory, DeskHistory, DeskInteraction, DeskMatch,

@@ -103,3 +103,51 @@ async fn sent_dtmf_is_not_in_the_audit_log_or_the_call() {
     }
     bench.context.stop.cancel();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_desk_names_a_dialled_customer() {
+    for (from, field, shown) in [
+        ("1900", "/call/to", "9040555777"),
+        ("1901", "/call/from", "+4940555777"),
+        ("4008", "/call/to", "+4940555777"),
+    ] {
+        let (bench, ann) = start().await;
+        let call = connect(&bench, from, from == "4008").await;
+        if from == "1901" {
+            let transfer = json!({"type": "call_transfer", "call": call.to_string(), "to": "1900", "by": from});
+            assert_eq!(give(&bench, &bench.token, transfer).await, 200);
+        }
+        let desk = read(&bench, &ann, "/v1/desk").await;
+        assert_eq!(
+            [field, "/calls/0/number", "/calls/0/direction"].map(|path| text_at(&desk, path)),
+            [shown, "+4940555777", "out"],
+            "{desk}"
+        );
+        bench.context.stop.cancel();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_desk_lists_a_waiting_call() {
+    let (bench, ann) = start().await;
+    connect(&bench, "1900", false).await;
+    let second = bench.call_to("1900").await;
+    let desk = read(&bench, &ann, "/v1/desk").await;
+    assert_eq!(text_at(&desk, "/calls/1/number"), "1003", "{desk}");
+    assert!(desk["calls"][1]["answered_at"].is_null());
+    let own = bench.leg(second, |role| matches!(role, LegRole::Extension(_)));
+    bench.observe(second, vec![answered(own)]).await;
+    let desk = read(&bench, &ann, "/v1/desk").await;
+    assert!(
+        desk["calls"][0]["answered_at"].is_string() && desk["calls"][1]["answered_at"].is_string(),
+        "{desk}"
+    );
+    let scoped = bench
+        .token(json!({"role": "supervisor", "queues": ["main"]}))
+        .await;
+    assert_eq!(
+        read(&bench, &scoped, "/v1/desk?agent=ann").await["calls"],
+        json!([])
+    );
+    bench.context.stop.cancel();
+}

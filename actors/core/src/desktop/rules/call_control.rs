@@ -49,6 +49,24 @@ impl State {
         first.map(|(_, call)| call)
     }
 
+    /// All live calls of an agent, oldest first, each with the agent's leg.
+    pub fn live_calls_of(&self, agent: &AgentRow) -> Vec<(&CallRow, &LegRow)> {
+        let station = agent
+            .extension
+            .clone()
+            .map(|extension| (agent.tenant.clone(), extension));
+        let mut ids = station
+            .and_then(|station| self.occupied.get(&station).cloned())
+            .unwrap_or_default();
+        ids.extend(self.current_call_of(agent).map(|call| call.id));
+        ids.into_iter()
+            .filter_map(|id| {
+                let call = self.calls.get(&id)?;
+                Some((call, self.live_agent_leg(call, agent)?))
+            })
+            .collect()
+    }
+
     /// A live call of a tenant, and the agent for whom somebody acts in it.
     pub(crate) fn call_and_agent(
         &self,

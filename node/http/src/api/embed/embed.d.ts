@@ -5,7 +5,7 @@ export interface Call {
   /** The call ID of the REST API and the CDR. */
   id: string;
   direction: 'inbound' | 'outbound';
-  /** The other party. */
+  /** The other party, in E.164 form if it is external. */
   number: string;
   queue: string | null;
   customer: { id: string; name: string } | null;

@@ -42,7 +42,7 @@ fn enums() -> Vec<(&'static str, String, &'static str)> {
         ("DeskCallState", "offered ringing talking held consulting wrap_up".into(), "DeskCall"),
         ("DestinationState", TrunkReachability::ALL.map(TrunkReachability::as_str).join(" "), "Destination"),
         ("Direction", Direction::ALL.map(Direction::as_str).join(" "),
-            "Conversation.direction Interaction.direction DeskCall.direction Fax.direction Leg.direction NewVisit.direction"),
+            "Conversation.direction Interaction.direction DeskCall.direction DeskLiveCall.direction Fax.direction Leg.direction NewVisit.direction"),
         ("Disposition", Disposition::ALL.map(Disposition::as_str).join(" "), "*.disposition"),
         ("ErasureState", "waits goes_on gone confirmed".into(), "Erasure"),
         ("FaxState", MessageStatus::ALL.map(MessageStatus::as_str).join(" ") + " partial", "Fax"),

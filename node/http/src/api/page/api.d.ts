@@ -223,6 +223,7 @@ export type Desk = {
   agent_names: Record<string, string>;
   at: string;
   call: DeskCall | null;
+  calls: Array<DeskLiveCall>;
   can: Array<string>;
   card: DeskCard | null;
   case_kinds: Array<Kind>;
@@ -402,6 +403,15 @@ export type DeskMatch = {
   name: string;
   numbers: Array<string>;
   tier: string | null;
+};
+
+export type DeskLiveCall = {
+  answered_at: string | null;
+  call_data: Record<string, string>;
+  direction: string;
+  id: string;
+  number: string;
+  queue: string | null;
 };
 
 export type DeskMessage = {

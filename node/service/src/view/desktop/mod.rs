@@ -6,6 +6,7 @@ pub(crate) mod agent_scripts;
 mod campaign_lead;
 pub(crate) mod card;
 pub(crate) mod current_customer;
+mod live_calls;
 pub(crate) mod portal;
 mod required_fields;
 pub mod screen_pop;
@@ -144,11 +145,12 @@ pub fn desk(
         rest.may_meet = rest.unknown.is_some();
         rest.began = call.started_at;
         rest.client.clone_from(&call.client);
-        rest.other = other(site, call, leg);
+        rest.other = live_calls::remote_number(state, site, call, leg);
         rest.offer.clone_from(&call.summary.strategy);
         rest.dialled_for.clone_from(&call.task);
         let queue = queue_of(agent, call);
         let mut shown = live_call(site, (call, leg), queue, now);
+        live_calls::show_handed_party(&mut shown, call, leg, &rest.other);
         name_parties(&mut shown, (state, site), call, leg);
         take_notes(&mut shown, &call.summary, &id);
         shown.client = client(site, call.client.as_ref());
@@ -226,7 +228,7 @@ fn hide_earlier_terms(
     });
 }
 
-/// The desk as it is without a call.
+/// The desk without the details of its current call.
 fn without_call(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> api::Desk {
     let shown = agent_activity::display_state(state, agent);
     api::Desk {
@@ -243,6 +245,7 @@ fn without_call(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> ap
             _ => None,
         },
         pending: pending(agent),
+        calls: live_calls::list(state, site, agent),
         queues: queues(state, site, agent, now),
         pauses: site
             .pauses
@@ -404,17 +407,6 @@ pub(super) fn is_outbound(call: &CallRow, own: &LegRow) -> bool {
         || call.is_originating()
         || call.is_connecting()
         || call.callback.is_some()
-}
-
-/// The number at the other end, with its country code if it has one; empty if it is not to be shown.
-fn other(site: &Site, call: &CallRow, own: &LegRow) -> String {
-    let dials = is_outbound(call, own) && call.callback.is_none();
-    match outside(site, call) {
-        Some(number) => number.to_string(),
-        None if dials => call.to.clone(),
-        None if call.from.hidden => String::new(),
-        None => call.from.number.clone(),
-    }
 }
 
 /// A number of the house as people read it, or else the number itself.
@@ -782,6 +774,8 @@ pub fn retain_visible_queues(
     sees: impl Fn(&str) -> bool,
 ) {
     desk.queues.retain(|queue| sees(&queue.name));
+    desk.calls
+        .retain(|call| call.queue.as_deref().is_some_and(&sees));
     // Nothing says from which queue this one came. Cases have a list of their own.
     (desk.last_caller, desk.unanswered) = (None, None);
     rest.has_cases = false;

@@ -12,6 +12,9 @@ import { Button, joined } from './ui.js';
 /** The announced call's text, and its notification. @type {{text: string, notification: Notification | null}} */
 let ringing = { text: '', notification: null };
 
+/** The last warning about a failed call attempt, which the next call dismisses. */
+let failure = '';
+
 const permission = () => ('Notification' in window ? Notification.permission : 'denied');
 
 /** Reading the permission blocks on the browser process, so a render uses this copy. */
@@ -42,12 +45,14 @@ export function announce(desk, previous) {
   const message = desk.messages.at(-1);
   if (message && message.at !== previous.messages.at(-1)?.at) notify('message', message.from, message.text);
   if ((desk.new_voicemail ?? 0) > (previous.new_voicemail ?? 0)) notify('voicemail', say('new_voicemail'), '');
+  if (desk.call && desk.call.id !== previous.call?.id && store.notice.text === failure) warn('');
   const { unanswered } = desk;
   if (!unanswered || unanswered.at === previous.unanswered?.at) return;
   const { call } = previous;
   const wasDialling = call?.id === unanswered.call && call.state === 'ringing';
   const party = call?.consult?.with ?? (wasDialling && partyName(previous));
-  warn(joined(party, say('unreached', { why: say(`vain_${unanswered.why}`) })));
+  failure = joined(party, say('unreached', { why: say(`vain_${unanswered.why}`) }));
+  warn(failure);
 }
 
 softphone.onRingChange = () => store.desk && announceCall(store.desk);

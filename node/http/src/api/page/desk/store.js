@@ -138,8 +138,11 @@ export function send(command) {
   return own.result;
 }
 
+/** Somebody else may sit at the phone of a signed-out agent, so it rings normally. */
+export const mayAutoAnswer = () => !store.desk?.can.includes('agent_sign_in');
+
 /** @param {string} to */
 export function dial(to) {
   const extension = store.desk?.extension;
-  return extension ? send({ type: 'call_dial', extension, to, auto_answer: true }) : warn(say('no_extension'));
+  return extension ? send({ type: 'call_dial', extension, to, auto_answer: mayAutoAnswer() }) : warn(say('no_extension'));
 }

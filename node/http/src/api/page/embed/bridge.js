@@ -2,15 +2,15 @@
 
 import { parseNumber } from '../desk/click-to-dial.js';
 import { crmUrl } from '../desk/screen-pop.js';
-import { remoteNumber, stageOf } from '../desk/stage.js';
-import { describe, refresh, store, warn } from '../desk/store.js';
+import { stageOf } from '../desk/stage.js';
+import { describe, mayAutoAnswer, refresh, store, warn } from '../desk/store.js';
 import { say } from '../say.js';
 import { emit, hostOrigin } from './frame.js';
 /** @import { Call } from '../../embed/embed.js' */
 /** @import { Desk } from '../desk/types.js' */
 
 /** The last report outlives a reload, or a screen pop that navigates the host page would repeat forever. */
-const REPORTED = 'reported call';
+const REPORTED = 'reported calls';
 
 let reportedState = '';
 let isDialling = false;
@@ -21,35 +21,44 @@ export function reportToHost(desk) {
   if (state !== reportedState) emit('state', { agent: desk.agent, state });
   reportedState = state;
 
-  /** @type {Call | null} */
-  const reported = JSON.parse(sessionStorage.getItem(REPORTED) ?? 'null');
-  const known = reported?.id === desk.call?.id ? reported : null;
-  const call = liveCall(desk, known);
-  sessionStorage.setItem(REPORTED, JSON.stringify(call));
-  if (reported && reported.id !== call?.id) {
+  // During a rolling upgrade, an older node lists no calls.
+  if (!desk.calls) return;
+  /** @type {Call[]} */
+  const reported = JSON.parse(sessionStorage.getItem(REPORTED) ?? '[]');
+  const calls = desk.calls.map((call) => hostCall(desk, call, find(reported, call.id)));
+  sessionStorage.setItem(REPORTED, JSON.stringify(calls));
+  for (const call of reported.filter(({ id }) => !find(calls, id))) {
     // Wrap-up proves an answer, even if the call ended between two reads.
-    emit('callended', { ...reported, answeredAt: reported.answeredAt ?? (known && desk.at), endedAt: desk.at });
+    if (!call.answeredAt && desk.wrap_up?.call === call.id) {
+      call.answeredAt = desk.at;
+      emit('callanswered', call);
+    }
+    emit('callended', { ...call, endedAt: desk.at });
   }
-  if (!call) return;
-  const isIdentified = call.customer && call.customer.id !== known?.customer?.id;
-  if (!known || isIdentified || (call.url && !known.url)) emit('screenpop', call);
-  if (call.answeredAt && !known?.answeredAt) emit('callanswered', call);
+  for (const call of calls) {
+    const known = find(reported, call.id);
+    const isIdentified = call.customer && call.customer.id !== known?.customer?.id;
+    if (!known || isIdentified || (call.url && !known.url)) emit('screenpop', call);
+    if (call.answeredAt && !known?.answeredAt) emit('callanswered', call);
+  }
 }
 
-/** @param {Desk} desk @param {Call | null} known @returns {Call | null} */
-function liveCall(desk, known) {
-  const { call, card } = desk;
-  if (!call || call.state === 'wrap_up') return null;
-  const isRinging = call.state === 'offered' || call.state === 'ringing';
+/** @param {Call[]} calls @param {string} id */
+const find = (calls, id) => calls.find((call) => call.id === id);
+
+/** @param {Desk} desk @param {Desk['calls'][number]} call @param {Call | undefined} known @returns {Call} */
+function hostCall(desk, call, known) {
+  const isOnScreen = call.id === desk.call?.id;
+  const customer = isOnScreen ? desk.card?.customer : known?.customer;
   return {
     id: call.id,
     direction: call.direction === 'out' ? 'outbound' : 'inbound',
-    number: remoteNumber(call),
-    queue: call.queue ?? null,
-    customer: card?.customer ? { id: card.customer.id, name: card.customer.name } : null,
-    data: call.call_data ?? {},
-    url: crmUrl(desk),
-    answeredAt: known?.answeredAt ?? (isRinging ? null : call.since_at),
+    number: call.number,
+    queue: call.queue ?? known?.queue ?? null,
+    customer: customer ? { id: customer.id, name: customer.name } : null,
+    data: call.call_data,
+    url: isOnScreen ? crmUrl(desk) : known?.url ?? null,
+    answeredAt: known?.answeredAt ?? call.answered_at,
   };
 }
 
@@ -69,10 +78,10 @@ async function dial(to, data) {
   if (!desk?.extension) return { error: say('no_extension') };
   // The desk does not track a signed-out agent's calls, so the host would get no events.
   if (desk.state === 'signed_out') return { error: say('dial_signed_out') };
-  if (isDialling || liveCall(desk, null)) return { error: say('dial_busy') };
+  if (isDialling || desk.calls?.length) return { error: say('dial_busy') };
   isDialling = true;
   try {
-    const { call } = await link.command({ type: 'call_dial', extension: desk.extension, to, auto_answer: true, data });
+    const { call } = await link.command({ type: 'call_dial', extension: desk.extension, to, auto_answer: mayAutoAnswer(), data });
     await refresh();
     return { call };
   } catch (error) {
