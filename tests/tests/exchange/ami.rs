@@ -74,6 +74,17 @@ fn scopes(cluster: &Cluster, phones: &Phones, admin: &mut Client) {
     eventually(TIMEOUT, "the id names a recording", || {
         api.download(&format!("/v1/recordings/{recording}")).ok()
     });
+    let id = admin.event("VarSet variable=STROWGER_CALL")["value"].clone();
+    for (state, expected) in [(1, "paused"), (0, "on")] {
+        admin.ok(&format!(
+            "MixMonitorMute Channel={channel} Direction=both State={state}"
+        ));
+        eventually(TIMEOUT, expected, || {
+            api.list("/v1/calls")?
+                .into_iter()
+                .find(|call| call["id"] == id.as_str() && call["recording"] == expected)
+        });
+    }
     agent.ok(&format!(
         "Setvar Channel={channel} Variable=__PIN Value=1234"
     ));

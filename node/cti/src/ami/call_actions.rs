@@ -67,6 +67,26 @@ impl Manager {
         response.done("DTMF successfully queued")
     }
 
+    /// Pauses both directions, whatever the `Direction`. Unmuting never starts a recording.
+    pub(super) async fn mute_recording(
+        &self,
+        request: &Request,
+        response: &mut Response,
+    ) -> Outcome {
+        let on = boolean(request.get("State").ok_or("No state specified")?) == Some(false);
+        let calls = self.session.calls();
+        let channel = named(&calls, request)?;
+        if channel.call.row.recording.id.is_none() {
+            return Err("Cannot set mute flag".into());
+        }
+        let call = channel.call.id.to_string();
+        self.session
+            .command(Action::CallRecord { call, on })
+            .await?;
+        response.success();
+        Ok(())
+    }
+
     pub(super) async fn transfer(&self, request: &Request, consult: bool) -> Outcome {
         let calls = self.session.calls();
         self.transfer_by(named(&calls, request)?, request, consult)

@@ -196,6 +196,9 @@ impl<'u> Transition<'u> {
         let Some(channel) = main_channel(self.after) else {
             return;
         };
+        if self.before.and_then(main_channel).is_none() {
+            set_variable(channel, "STROWGER_CALL", self.after.id, events);
+        }
         let old = self
             .before
             .filter(|call| main_channel(call).is_some())

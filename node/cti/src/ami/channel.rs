@@ -254,9 +254,15 @@ impl<'c> Channel<'c> {
         self.leg.is_held || self.call.row.consulting_leg() == Some(self.leg.id)
     }
 
+    /// True for a supervisor who has barged in or taken over.
+    pub(super) fn is_supervisor(self) -> bool {
+        let mut listeners = self.call.row.listeners.iter();
+        listeners.any(|one| self.leg.extension.as_ref() == Some(&one.at))
+    }
+
     /// The channel for which this one was dialled.
     pub(super) fn dialled_by(self) -> Option<Self> {
-        if !self.leg.is_outgoing || self.is_originating() {
+        if !self.leg.is_outgoing || self.is_originating() || self.is_supervisor() {
             return None;
         }
         let consulting = self

@@ -63,6 +63,7 @@ const ACTIONS: &[(&str, &str)] = &[
     ("ListCommands", "List actions"),
     ("Login", "Log in with a token"),
     ("Logoff", "End the session"),
+    ("MixMonitorMute", "Pause or resume a recording"),
     ("Originate", "Click-to-dial"),
     ("PJSIPShowEndpoint", "Show an extension"),
     ("PJSIPShowEndpoints", "List extensions"),
@@ -202,6 +203,7 @@ impl Manager {
         match action(request).as_str() {
             "originate" => self.originate(request, response).await,
             "hangup" => self.hang_up(request, response).await,
+            "mixmonitormute" => self.mute_recording(request, response).await,
             "playdtmf" => self.play_dtmf(request, response).await,
             "redirect" => self.redirect(request, response).await,
             "blindtransfer" => self

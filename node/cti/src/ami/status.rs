@@ -2,9 +2,11 @@
 
 use strowger_api::ops;
 use strowger_core::call::Codec;
+use strowger_core::time::TimeMs;
 
 use super::Manager;
 use super::call_actions::{all, named};
+use super::call_events::dial_status;
 use super::channel::{
     Channel, LANGUAGE, bridge_id, bridged, channels, live_channels, or_unknown, variables,
 };
@@ -63,7 +65,7 @@ impl Manager {
                 Some(true) => variables(channel.call),
                 _ => names
                     .iter()
-                    .map(|&name| (name.to_owned(), variable(channel, name)))
+                    .map(|&name| (name.to_owned(), variable(channel, name, now)))
                     .collect(),
             };
             for (name, value) in values {
@@ -100,7 +102,11 @@ impl Manager {
     pub(super) fn get_variable(&self, request: &Request, response: &mut Response) -> Outcome {
         self.session.authorize(ops::call_list::OPERATION)?;
         let name = request.get("Variable").ok_or("No variable specified")?;
-        let value = variable(named(&self.session.calls(), request)?, name);
+        let value = variable(
+            named(&self.session.calls(), request)?,
+            name,
+            self.cti.context.now(),
+        );
         response.success().put("Variable", name).put("Value", value);
         Ok(())
     }
@@ -147,8 +153,21 @@ pub(super) fn application(channel: Channel<'_>) -> (&'static str, String) {
     }
 }
 
-fn variable(channel: Channel<'_>, name: &str) -> String {
+fn variable(channel: Channel<'_>, name: &str, now: TimeMs) -> String {
+    let seconds = |since: TimeMs| (now.since(since) / 1_000).to_string();
     match name {
+        "CDR(duration)" => seconds(channel.leg.started_at),
+        "CDR(billsec)" => seconds(channel.row.answered_at.unwrap_or(now)),
+        "DIALSTATUS" => channel
+            .peer()
+            .filter(|peer| {
+                !peer.is_ringing()
+                    && peer
+                        .dialled_by()
+                        .is_some_and(|caller| caller.leg.id == channel.leg.id)
+            })
+            .map_or("", dial_status)
+            .to_owned(),
         "CHANNEL" | "CHANNEL(name)" => channel.name(),
         "UNIQUEID" | "CHANNEL(uniqueid)" | "CDR(uniqueid)" => channel.unique_id(),
         "CHANNEL(linkedid)" | "CDR(linkedid)" => channel.linked_id(),

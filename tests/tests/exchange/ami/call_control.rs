@@ -98,6 +98,22 @@ fn hints_and_spying(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
     eventually(TIMEOUT, "the agent hears the whisper", || {
         agent.audio().hears(800).then_some(())
     });
+    crm.ok("Ping");
+    crm.take();
+    crm.ok("Originate Channel=PJSIP/1003 Application=ChanSpy Data=PJSIP/1001,qB");
+    assert!(
+        !crm.event("DialBegin destchannel=PJSIP/1003")
+            .contains_key("channel")
+    );
+    assert_eq!(
+        crm.ok("Getvar Channel=crm-1 Variable=DIALSTATUS")["value"],
+        "ANSWER"
+    );
+    crm.fails(
+        "MixMonitorMute Channel=crm-1 Direction=both State=0",
+        "Cannot set mute flag",
+    );
+    agent.hang_up();
     customer.hang_up();
     assert!(spy.ended(TIMEOUT).is_some());
 }

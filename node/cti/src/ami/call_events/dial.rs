@@ -92,7 +92,11 @@ impl<'u> Transition<'u> {
             .old_bridge
             .iter()
             .rev()
-            .find_map(|callee| Some((*callee, callee.dialled_by()?)))?;
+            .find_map(|callee| Some((*callee, callee.dialled_by()?)))
+            .or_else(|| {
+                let supervisor = self.old_bridge.iter().find(|one| one.is_supervisor())?;
+                Some((*supervisor, supervisor.peer()?))
+            })?;
         let has_left = missing(&self.old_bridge, &self.new_bridge)
             .iter()
             .any(|channel| channel.leg.id == caller.leg.id);
