@@ -46,7 +46,7 @@ pub struct CustomerFirst {
 }
 
 /// A DTMF sequence.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DtmfSequence {
     /// Digits and [`DTMF_PAUSE`].
     pub digits: String,
@@ -54,6 +54,13 @@ pub struct DtmfSequence {
     pub duration_ms: u32,
     /// The digits are handled as if the leg's party had pressed them.
     pub is_received: bool,
+}
+
+/// Omits the digits, which may be a PIN.
+impl std::fmt::Debug for DtmfSequence {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(out, "DtmfSequence({} digits)", self.digits.len())
+    }
 }
 
 impl DtmfSequence {

@@ -337,3 +337,29 @@ fn a_dialled_customer_is_no_repeat_caller() {
     let sales = world.figure("sales");
     assert_eq!((sales.answered, sales.called_again), (2, 0));
 }
+
+#[test]
+fn sent_digits_stay_out_of_events_and_diagnostics() {
+    let mut world = World::at_work(&[]);
+    let call = placed(&mut world, click_to_dial());
+    answer_last(&mut world, call);
+    answer_last(&mut world, call);
+    let sequence = DtmfSequence {
+        digits: "47*11".to_owned(),
+        duration_ms: 100,
+        is_received: false,
+    };
+    assert_eq!(
+        world.act(Action::SendDtmf {
+            call,
+            leg: None,
+            sequence,
+            agent: None
+        }),
+        Reply::Done
+    );
+    let row = world.row(call);
+    world.leaves(call);
+    let text = format!("{row:?} {:?} {:?}", world.cdr(call), world.events());
+    assert!(!text.contains("47*11"), "{text}");
+}
