@@ -9,11 +9,35 @@ export type AgentInbox = {
   version: string;
 };
 
+export type AgentState = "ready" | "offered" | "talking" | "held" | "wrap_up" | "paused" | "no_phone" | "signed_out";
+
 export type AnsweredOffer = {
   at: string;
   result: string;
   segment: string;
 };
+
+export type Appointment = {
+  case: string;
+  customer: string | null;
+  end_at: string;
+  local_start: string;
+  remind_at: string | null;
+  rescheduled: number;
+  start_at: string;
+  state: AppointmentState;
+  station: string;
+};
+
+export type AppointmentSlot = {
+  available: number;
+  booked: number;
+  end_at: string;
+  local_start: string;
+  start_at: string;
+};
+
+export type AppointmentState = "booked" | "completed" | "no_show" | "cancelled";
 
 export type CalibrationResult = {
   deviations_permille: Record<string, number>;
@@ -23,6 +47,8 @@ export type CalibrationResult = {
 };
 
 export type Case = {
+  actions: Array<CaseActionRun>;
+  appointments: Array<Appointment>;
   by: string | null;
   call_back_at: string | null;
   call_back_to: string | null;
@@ -43,7 +69,7 @@ export type Case = {
   owner: string | null;
   queue: string | null;
   reopened: number;
-  state: string;
+  state: CaseState;
   step: string | null;
   step_due_at: string | null;
   subject: string;
@@ -52,11 +78,23 @@ export type Case = {
   version: number;
 };
 
+export type CaseActionRun = {
+  action: string;
+  at: string;
+  detail: string | null;
+  job: string | null;
+  state: CaseActionState;
+};
+
+export type CaseActionState = "pending" | "retrying" | "running" | "failed" | "unknown" | "discarded" | "done" | "skipped";
+
 export type CaseNote = {
   at: string;
   by: string | null;
   text: string;
 };
+
+export type CaseState = "open" | "waiting" | "closed";
 
 export type CaseWish = {
   call: string | null;
@@ -71,7 +109,8 @@ export type CaseWish = {
   note: string | null;
   number: string | null;
   owner: string | null;
-  state: string | null;
+  skip_actions: boolean | null;
+  state: CaseState | null;
   step: string | null;
   subject: string | null;
   version: number | null;
@@ -102,7 +141,7 @@ export type Conversation = {
   closed_at: string | null;
   customer: string | null;
   customer_left: boolean;
-  direction: string;
+  direction: Direction;
   first_response_ms: number | null;
   handle_ms: number;
   id: string;
@@ -125,7 +164,7 @@ export type Conversation = {
   script: string | null;
   snoozed_until: string | null;
   started_at: string;
-  state: string;
+  state: ConversationState;
   subject: string;
   tier: string | null;
   unanswered_at: string | null;
@@ -138,7 +177,7 @@ export type ConversationBulkResult = {
   code: string | null;
   error: string | null;
   id: string;
-  state: string | null;
+  state: ConversationState | null;
 };
 
 export type ConversationDraft = {
@@ -173,12 +212,14 @@ export type ConversationMessage = {
   sender: string;
   seq: number;
   signature: string | null;
-  status: string;
+  status: MessageStatus;
   text: string;
   third_party: boolean;
   to: Array<string>;
   undelivered: Array<string>;
 };
+
+export type ConversationState = "deferred" | "waiting" | "assigned" | "offered" | "active" | "pending" | "snoozed" | "closed";
 
 export type Customer = {
   by: string | null;
@@ -230,6 +271,7 @@ export type Desk = {
   cases: Array<Case>;
   draft: DeskDraft | null;
   extension: string | null;
+  has_stations: boolean;
   help: DeskHelp | null;
   last_caller: DeskParty | null;
   leads: Array<DueLead>;
@@ -247,7 +289,7 @@ export type Desk = {
   script: DeskScript | null;
   secrets: Array<DeskSecret>;
   since_at: string;
-  state: string;
+  state: AgentState;
   tasks: DeskTasks;
   timezone: string;
   today: DeskToday;
@@ -263,7 +305,7 @@ export type DeskCall = {
   client: DeskClient | null;
   conference: Array<DeskParticipant>;
   consult: DeskConsult | null;
-  direction: string;
+  direction: Direction;
   encrypted: boolean | null;
   from: string;
   id: string;
@@ -277,12 +319,14 @@ export type DeskCall = {
   scripts: Array<GivenScript>;
   secrets: Array<GivenSecret>;
   since_at: string;
-  state: string;
+  state: DeskCallState;
   to: string;
   transferred_by: string | null;
   waited_ms: number | null;
   with: string | null;
 };
+
+export type DeskCallState = "offered" | "ringing" | "talking" | "held" | "consulting" | "wrap_up";
 
 export type DeskCampaign = {
   calling: boolean;
@@ -334,7 +378,7 @@ export type DeskContact = {
   at: string;
   campaign: string | null;
   channel: string;
-  disposition: string;
+  disposition: Disposition;
   id: string;
   note: string | null;
   outcome: string | null;
@@ -538,9 +582,14 @@ export type DeskWrapUp = {
   awaits_outcome: boolean;
   call: string;
   ends_at: string;
+  missing_fields: Array<RequiredField>;
   note: string | null;
   outcome: string | null;
 };
+
+export type Direction = "in" | "out";
+
+export type Disposition = "answered" | "abandoned" | "busy" | "no_answer" | "rejected" | "failed" | "overflowed" | "callback_taken" | "node_lost" | "self_service";
 
 export type DueLead = {
   customer: string | null;
@@ -659,8 +708,10 @@ export type MessageProblem = {
   error: string | null;
   interaction: string;
   seq: number;
-  status: string;
+  status: MessageStatus;
 };
+
+export type MessageStatus = "received" | "set_aside" | "queued" | "sending" | "sent" | "delivered" | "failed" | "unknown";
 
 export type MissingField = {
   ask: string;
@@ -714,8 +765,10 @@ export type PortalCall = {
   leg: string;
   name: string | null;
   number: string | null;
-  state: string;
+  state: PortalCallState;
 };
+
+export type PortalCallState = "ringing" | "dialling" | "talking" | "held" | "consulting";
 
 export type QualityContext = {
   name: string;
@@ -777,6 +830,13 @@ export type ReplyDefaults = {
   to: Array<string>;
 };
 
+export type RequiredField = {
+  choices: Array<string>;
+  editable: boolean;
+  name: string;
+  title: string;
+};
+
 export type ReviewComment = {
   at: string;
   at_ms: number | null;
@@ -812,6 +872,8 @@ export type ReviewReply = {
   text: string;
 };
 
+export type ReviewState = "pending" | "scored" | "acknowledged" | "disputed" | "calibrating" | "calibrated";
+
 export type ReviewSummary = {
   agent: string;
   agent_name: string | null;
@@ -830,7 +892,7 @@ export type ReviewSummary = {
   scorecard: string;
   scored_at: string | null;
   started_at: string;
-  state: string;
+  state: ReviewState;
 };
 
 export type Scorecard = {
@@ -879,11 +941,20 @@ export type SegmentName = {
   title: string;
 };
 
+export type Station = {
+  capacity: number;
+  client: string | null;
+  name: string;
+  slot_minutes: number;
+  timezone: string;
+  title: string;
+};
+
 export type TaskAttempt = {
   agent: string;
   at: string;
   call: string;
-  disposition: string | null;
+  disposition: Disposition | null;
   number: string;
   outcome: string | null;
   recording: string | null;
@@ -899,7 +970,7 @@ export type Transcript = {
   queue: string | null;
   recording: string;
   segments: Array<TranscriptSegment>;
-  state: string;
+  state: TranscriptState;
 };
 
 export type TranscriptSegment = {
@@ -908,3 +979,5 @@ export type TranscriptSegment = {
   start_ms: number;
   text: string;
 };
+
+export type TranscriptState = "pending" | "done" | "failed";
