@@ -115,7 +115,6 @@ pub(super) fn main_channel(call: &Call) -> Option<Channel<'_>> {
 /// Call data and the recording.
 pub(super) fn variables(call: &Call) -> Variables {
     let mut variables = call.variables.clone();
-    variables.remove(ACCOUNT_CODE);
     variables.remove(CHANNEL_ID);
     variables.extend(
         call.row

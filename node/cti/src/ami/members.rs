@@ -87,13 +87,13 @@ impl<'a> Member<'a> {
             .put("Status", self.device_state.0)
             .put("Paused", u8::from(self.paused.is_some()))
             .put("PausedReason", self.paused.unwrap_or_default())
+            .put("Ringinuse", 0)
             .put("Wrapuptime", self.agent.wrap_ms / 1_000);
     }
 
     fn event(&self, name: &str, events: &mut Events) {
         let mut event = events.add(Class::Agent, name);
         self.put(&mut event, ["MemberName", "Interface"]);
-        event.put("Ringinuse", 0);
     }
 
     /// The same member in another state of the agent. Clients identify it by its interface.

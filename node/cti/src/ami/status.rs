@@ -39,14 +39,7 @@ impl Manager {
             item.put("Privilege", "Call")
                 .channel("", channel)
                 .put("Type", "PJSIP")
-                .put(
-                    "DNID",
-                    if channel.leg.is_outgoing {
-                        ""
-                    } else {
-                        channel.call.dialled.as_str()
-                    },
-                )
+                .put("DNID", &channel.call.dialled)
                 .put("EffectiveConnectedLineNum", or_unknown(number))
                 .put("EffectiveConnectedLineName", or_unknown(name))
                 .put("TimeToHangup", 0)

@@ -112,7 +112,18 @@ fn queue_actions(phones: &Phones, panel: &mut Client) {
     panel.ok(&format!(
         "QueuePause Queue=main Interface={LOCAL} Paused=false"
     ));
-    phones.answer(panel, "1001");
+    let dial = phones.answer(panel, "1001");
+    assert!(
+        panel
+            .list("Status")
+            .iter()
+            .all(|item| item["dnid"] == "4000")
+    );
+    panel.ok(&format!(
+        "Setvar Channel={} Variable=CDR(accountcode) Value=7",
+        dial["channel"]
+    ));
+    panel.event("VarSet variable=CDR(accountcode) value=7");
     call.hang_up();
     panel.event(&format!("AgentComplete interface={LOCAL} membername=安"));
     panel.event("Hangup channel=PJSIP/1001");

@@ -42,6 +42,7 @@ pub fn check_asterisk(log: &[Message]) {
 pub fn check_strowger(log: &[Message]) {
     let (seen, expected) = (header_sets(log), recorded());
     assert_eq!(Vec::from_iter(seen.keys()), Vec::from_iter(expected.keys()));
+    assert!(seen["QueueMember"].contains("ringinuse"));
     let (table, mut undocumented) = (section("Headers"), Vec::new());
     for (event, names) in &seen {
         for name in names.symmetric_difference(&expected[event]) {
