@@ -39,6 +39,9 @@ use crate::survivability::REGISTRATION_S;
 /// Longest name of a host (RFC 1035 §2.3.4).
 const HOST_BYTES_MAX: usize = 253;
 
+/// A longer User-Agent is truncated.
+const USER_AGENT_CHARS: usize = 128;
+
 /// How long a REGISTER may wait for its commit. If it fails, the phone sends it again.
 const DEADLINE: Duration = Duration::from_millis(900);
 
@@ -183,15 +186,18 @@ async fn register(
     let checks_connection =
         has_own_connection(flow.protocol) && supports_keepalive(request, &wanted);
     let server = server_named(&shared.state.read(), &request.uri.host);
-    let token = sender
-        .token
-        .filter(|_| !store.is_local && shared.state.read().has_level(3));
+    let has_level_3 = !store.is_local && shared.state.read().has_level(3);
+    let token = sender.token.filter(|_| has_level_3);
     let wish = |contact| {
         let mut wish = wish(contact, request, &flow);
         wish.listens_at
             .take_if(|_| legs::is_trunk_host(shared, source));
         wish.server.clone_from(&server);
         wish.token = token;
+        if has_level_3 {
+            wish.user_agent =
+                changed_user_agent(&shared.state.read(), &own, request, &wish.contact);
+        }
         wish
     };
     let (contacts, remove_all) = match wanted {
@@ -266,6 +272,31 @@ fn is_registered(
     phones.any(|phone| phone.call_id == call_id && phone.flow.remote.ip() == source)
 }
 
+/// The request's User-Agent, unless the binding that it refreshes has it already.
+fn changed_user_agent(
+    state: &State,
+    extension: &TenantKey<Extension>,
+    request: &Request,
+    contact: &str,
+) -> Option<String> {
+    let header = request.headers.get(&HeaderName::UserAgent)?;
+    let name: String = header
+        .chars()
+        .filter(|letter| !letter.is_control())
+        .take(USER_AGENT_CHARS)
+        .collect();
+    let row = state.registrations.get(extension);
+    let is_stored = row
+        .into_iter()
+        .flat_map(|row| &row.bindings)
+        .any(|binding| {
+            binding.contact == contact
+                && binding.call_id == request.headers.call_id()
+                && binding.user_agent.as_ref() == Some(&name)
+        });
+    (!is_stored).then_some(name)
+}
+
 pub(super) fn busy_response(incoming: &IncomingRequest) -> Response {
     let busy = incoming.response(503);
     busy.with_header(HeaderName::RetryAfter, retry_after())
@@ -286,6 +317,7 @@ fn wish(contact: ContactBinding, request: &Request, flow: &Flow) -> ContactReque
         is_check: contact.is_check,
         server: None,
         token: None,
+        user_agent: None,
     }
 }
 

@@ -36,6 +36,9 @@ pub struct Binding {
     /// The session or token of an agent desktop's softphone. The binding ends with it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub token: Option<TokenId>,
+    /// The User-Agent header.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub user_agent: Option<String>,
 }
 
 impl Binding {
@@ -102,6 +105,19 @@ pub struct ContactRequest {
     /// The session or token of an agent desktop's softphone. The binding ends with it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub token: Option<TokenId>,
+    /// The User-Agent header. A refresh omits an unchanged one, and so keeps its positional encoding.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub user_agent: Option<String>,
+}
+
+impl ContactRequest {
+    /// Its own User-Agent, or that of the binding that it refreshes.
+    fn user_agent_after(&self, previous: Option<&Binding>, call_id: &str) -> Option<String> {
+        let refreshed = previous.filter(|binding| binding.call_id == call_id);
+        self.user_agent
+            .clone()
+            .or_else(|| refreshed?.user_agent.clone())
+    }
 }
 
 /// The content of a REGISTER.
@@ -220,6 +236,7 @@ impl RegistrationRow {
                 is_silent: false,
                 server: contact.server.clone(),
                 token: contact.token,
+                user_agent: contact.user_agent_after(bindings.get(place), &wish.call_id),
             };
             match bindings.get_mut(place) {
                 Some(known) => *known = binding,
@@ -241,6 +258,15 @@ impl RegistrationRow {
             },
             displaced: displaced.filter(|_| !is_crowded),
         })
+    }
+
+    /// The bindings without their User-Agents, so that the reply keeps its positional encoding.
+    pub(crate) fn reply_bindings(&self) -> Vec<Binding> {
+        let mut bindings = self.bindings.clone();
+        for binding in &mut bindings {
+            binding.user_agent = None;
+        }
+        bindings
     }
 
     /// When the next binding ends.
@@ -364,6 +390,23 @@ mod tests {
         moved.flow.local = ([127, 0, 0, 2], 5060).into();
         assert_eq!(register(&mut row, &moved, TimeMs(3)), Ok(None));
         assert!(row.bindings.is_empty(), "it goes on with its registration");
+    }
+
+    #[test]
+    fn only_a_refresh_inherits_the_user_agent() {
+        let mut row = empty();
+        for (call_id, sent, stored) in [
+            ("c1", Some("v1"), Some("v1")),
+            ("c1", None, Some("v1")),
+            ("c1", Some("v2"), Some("v2")),
+            ("c2", None, None),
+        ] {
+            let mut request = wish(1, &[("sip:a@h", 60)]);
+            request.call_id = String::from(call_id);
+            request.contacts[0].user_agent = sent.map(String::from);
+            assert_eq!(register(&mut row, &request, TimeMs(0)), Ok(None));
+            assert_eq!(row.bindings[0].user_agent.as_deref(), stored);
+        }
     }
 
     #[test]

@@ -221,7 +221,10 @@ fn list_contacts(response: &mut Response, number: &Extension, bindings: &[Bindin
             .item("ContactStatusDetail")
             .put("AOR", number)
             .put("URI", &binding.contact)
-            .put("UserAgent", "unknown")
+            .put(
+                "UserAgent",
+                binding.user_agent.as_deref().unwrap_or("unknown"),
+            )
             .put("RegExpire", binding.expires_at.0 / 1_000)
             .put("ViaAddress", binding.flow.remote)
             .put("CallID", &binding.call_id)

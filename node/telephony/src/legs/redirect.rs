@@ -116,6 +116,7 @@ mod tests {
             is_silent: false,
             server: Some(server.to_owned()),
             token: None,
+            user_agent: None,
         };
         state.registrations.insert(RegistrationRow {
             tenant: "t".into(),

@@ -190,6 +190,7 @@ mod tests {
             is_silent: false,
             server: None,
             token: None,
+            user_agent: None,
         }
     }
 

@@ -320,6 +320,7 @@ mod tests {
             is_silent: false,
             server: None,
             token: None,
+            user_agent: None,
         }
     }
 

@@ -197,6 +197,7 @@ mod tests {
                 is_silent: false,
                 server: None,
                 token: None,
+                user_agent: None,
             };
             state.registrations.insert(RegistrationRow {
                 tenant: "t".into(),

@@ -122,6 +122,7 @@ mod tests {
             is_silent: false,
             server: None,
             token: None,
+            user_agent: None,
         };
         state.registrations.insert(RegistrationRow {
             tenant: "t".into(),

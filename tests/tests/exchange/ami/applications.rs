@@ -84,6 +84,7 @@ fn status_queries(reader: &mut Client, zeta: &mut Client) {
         Vec::from_iter(details.iter().map(|item| item["event"].as_str())),
         ["EndpointDetail", "AorDetail", "ContactStatusDetail"]
     );
+    assert_eq!(details[2]["useragent"], "test phone");
     zeta.fails(contacts, "Permission denied");
     zeta.fails("PJSIPShowEndpoint Endpoint=1001", "Unable to retrieve");
     assert_eq!(

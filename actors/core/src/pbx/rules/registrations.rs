@@ -60,7 +60,7 @@ impl State {
             let fields = [("contact", Value::from(contact))];
             self.event("phone.displaced", &wish.extension, fields);
         }
-        let bindings = row.bindings.clone();
+        let bindings = row.reply_bindings();
         if (before == 0) != bindings.is_empty() {
             let kind = if bindings.is_empty() {
                 "phone.left"

@@ -1028,7 +1028,12 @@ enum Frequent<'a> {
 /// Encodes a command for a proposal.
 pub fn encode_command(command: &Command) -> Vec<u8> {
     match command {
-        Command::Register(register) if register.contacts.iter().all(|one| one.token.is_none()) => {
+        Command::Register(register)
+            if register
+                .contacts
+                .iter()
+                .all(|one| one.token.is_none() && one.user_agent.is_none()) =>
+        {
             encode_positional(&Frequent::Register(register))
         }
         _ => encode_row(command),
@@ -1078,7 +1083,9 @@ fn raised_to(command: &[u8]) -> Option<u32> {
 fn encode_reply(reply: &Reply) -> Vec<u8> {
     match reply {
         &Reply::Registered { now, ref bindings }
-            if bindings.iter().all(|one| one.token.is_none()) =>
+            if bindings
+                .iter()
+                .all(|one| one.token.is_none() && one.user_agent.is_none()) =>
         {
             encode_positional(&Frequent::Registered { now, bindings })
         }
