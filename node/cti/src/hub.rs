@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strowger_core::ids::{AgentId, CallId, Extension};
+use strowger_core::ids::{AgentId, CallId, Extension, LegId};
 use strowger_core::security::access::Role;
 use strowger_core::state::{SharedState, State};
 use strowger_platform::masking::{HIDDEN, Mask};
@@ -16,6 +16,7 @@ use tokio::sync::broadcast;
 
 use crate::feed::{Entry, Feed};
 use crate::limits;
+use crate::quality::Reports;
 use crate::view::{Agent, Batch, Call, Change, Presence, Update};
 
 pub(crate) type AudienceId = u64;
@@ -124,6 +125,34 @@ impl Hub {
             .get(&id)
             .map(|audience| read(&audience.view))
             .unwrap_or_default()
+    }
+
+    /// False also while no client is connected.
+    pub(crate) fn has_calls(&self) -> bool {
+        !self.inner.lock().all.calls.is_empty()
+    }
+
+    /// Sends each audience the RTCP reports of the live legs that it sees.
+    pub(crate) fn publish_reports(&self, reports: impl Fn(LegId) -> Option<Reports>) {
+        let mut inner = self.inner.lock();
+        self.flush(&mut inner);
+        for audience in inner.audiences.values() {
+            let mut update = Update::default();
+            for call in audience.view.calls.values() {
+                let live = call.legs.iter().filter(|leg| leg.is_live());
+                update.rtcp.extend(
+                    live.filter_map(|leg| {
+                        reports(leg.id).map(|new| (Arc::clone(call), leg.id, new))
+                    }),
+                );
+            }
+            if !update.rtcp.is_empty() {
+                let _ = audience.batches.send(Arc::new(Batch {
+                    updates: vec![update],
+                    ..Batch::default()
+                }));
+            }
+        }
     }
 
     fn flush(&self, inner: &mut Inner) {
@@ -303,6 +332,7 @@ impl Audience {
                 .cloned()
                 .collect(),
             originated: all.originated.clone(),
+            rtcp: Vec::new(),
             user_events: self.user_events(&all.user_events),
         };
         let count = update.calls.len()

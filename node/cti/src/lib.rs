@@ -10,6 +10,7 @@ mod feed;
 mod hub;
 mod limits;
 mod listener;
+mod quality;
 mod session;
 pub mod view;
 
@@ -91,6 +92,11 @@ pub fn start(
             listener::run(Arc::clone(&cti), port, own, moves.clone())
         });
     }
+    let polled = Arc::clone(&cti);
+    context.spawn("cti-quality", move |_| {
+        let cti = Arc::clone(&polled);
+        async move { quality::run(&cti).await }
+    });
     context.spawn("cti-events", move |_| {
         let cti = Arc::clone(&cti);
         async move { cti.hub.run().await }

@@ -27,6 +27,8 @@ pub const SETUP_GAPS_PER_NODE: usize = 40;
 pub const SETUP_GAPS_PER_SESSION: usize = 10;
 /// Filtered copies that a batch caches. Sessions with further selections filter it themselves.
 pub const SHARED_SELECTIONS: usize = 16;
+/// Shorter than the five seconds between RTCP reports, so that none is missed.
+pub const RTCP_POLL: Duration = Duration::from_secs(2);
 
 /// The duration of a CSTA application session that requests none.
 pub const CSTA_SESSION_DEFAULT_S: u64 = 180;

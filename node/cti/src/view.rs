@@ -17,6 +17,7 @@ use strowger_service::security::access_scope::{ANONYMOUS, AccessScope};
 use strowger_service::view::acd::agent_name;
 
 use crate::ami::CHANNEL_ID;
+use crate::quality::Reports;
 
 /// The updates since the last batch. It is empty if only tokens changed.
 #[derive(Default)]
@@ -43,6 +44,8 @@ pub struct Update {
     pub(crate) user_events: Vec<Vec<(String, String)>>,
     /// Calls in which an originated party has stopped ringing. Not scoped or masked: only for the session that dialled.
     pub(crate) originated: Vec<Arc<Call>>,
+    /// RTCP reports. They have an update of their own, without a log entry or time.
+    pub(crate) rtcp: Vec<(Arc<Call>, LegId, Reports)>,
 }
 
 /// A call or agent before and after an entry.

@@ -111,6 +111,46 @@ pub struct LiveQuality {
     /// The far end reports that nothing arrives there.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub hears_nothing: bool,
+    /// Our latest report on the far end's audio.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub rtcp_sent: Option<RtcpReport>,
+    /// The far end's latest report on ours.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub rtcp_received: Option<RtcpReport>,
+}
+
+/// Reception statistics of one direction (RFC 3550).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RtcpReport {
+    /// Distinguishes consecutive reports with equal values.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub serial: u8,
+    /// Loss since the previous report, in 256ths.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub fraction_lost: u8,
+    /// Cumulative packets lost.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub lost: u32,
+    /// Interarrival jitter.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub jitter_us: u32,
+    /// Round-trip time; 0 if unknown.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub rtt_us: u32,
+}
+
+impl RtcpReport {
+    /// The report that follows `previous`.
+    pub fn after(previous: Option<Self>, interval: &QualityInterval, lost: u32) -> Self {
+        let fraction = u64::from(interval.lost) * 256 / u64::from(interval.packets.max(1));
+        Self {
+            serial: previous.map_or(0, |previous| previous.serial.wrapping_add(1)),
+            fraction_lost: u8::try_from(fraction).unwrap_or(u8::MAX),
+            lost,
+            jitter_us: interval.jitter_us,
+            rtt_us: interval.round_trip_us.unwrap_or(0),
+        }
+    }
 }
 
 /// Adds up the stretches of one direction.

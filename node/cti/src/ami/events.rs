@@ -5,7 +5,7 @@ use strowger_core::ids::CallId;
 use super::dialplan::Dialplan;
 use super::filter::{Class, Filters};
 use super::message::Message;
-use super::{call_events, extensions, members};
+use super::{call_events, extensions, members, rtcp};
 use crate::view::Update;
 
 #[derive(Default)]
@@ -55,6 +55,7 @@ impl Events {
             members::membership_events(change, &mut events);
         }
         call_events::translate(update, &mut events);
+        rtcp::translate(update, &mut events);
         for (number, presence) in &update.extensions {
             extensions::put_status(
                 &mut events.add(Class::Call, "ExtensionStatus"),

@@ -18,16 +18,18 @@ pub(super) enum Class {
     Call = 1 << 1,
     Agent = 1 << 5,
     User = 1 << 6,
+    Reporting = 1 << 9,
     Dialplan = 1 << 11,
     Security = 1 << 18,
 }
 
 impl Class {
-    const ALL: [Self; 6] = [
+    const ALL: [Self; 7] = [
         Self::System,
         Self::Call,
         Self::Agent,
         Self::User,
+        Self::Reporting,
         Self::Dialplan,
         Self::Security,
     ];
@@ -39,6 +41,7 @@ impl Class {
             Self::Agent => "agent,all",
             Self::Dialplan => "dialplan,all",
             Self::User => "user,all",
+            Self::Reporting => "reporting,all",
             Self::Security => "security,all",
         }
     }

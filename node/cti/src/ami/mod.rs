@@ -19,6 +19,7 @@ pub mod message;
 mod originate;
 mod queues;
 mod response;
+mod rtcp;
 mod status;
 mod system;
 

@@ -19,7 +19,7 @@ use strowger_actors::trunk::health::QualitySample;
 use strowger_cluster::beat;
 use strowger_core::call::LegRole;
 use strowger_core::call::quality::{
-    LegQuality, LiveQuality, MeanAndWorst, QualityAccumulator, QualityInterval,
+    LegQuality, LiveQuality, MeanAndWorst, QualityAccumulator, QualityInterval, RtcpReport,
 };
 use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::{CallId, LegId, NodeId, TrunkName};
@@ -50,7 +50,7 @@ const SENT_MIN: u32 = 100;
 /// Figures of another node count for this long. They are renewed every five seconds.
 const TOLD_FOR: Duration = Duration::from_secs(12);
 /// Legs in one message to another node: less than 64 kB.
-const LEGS_TOLD: usize = 256;
+const LEGS_TOLD: usize = 128;
 /// Legs of other nodes whose figures are kept; more than all nodes together can have.
 const ELSEWHERE_MAX: usize = 100_000;
 
@@ -72,6 +72,8 @@ pub struct LegAudioMonitor {
     /// The counts five seconds ago, and those at the last report of the far end.
     counted: LegStats,
     reported: LegStats,
+    rtcp_sent: Option<RtcpReport>,
+    rtcp_received: Option<RtcpReport>,
     /// The only leg that the far end hears, and since when.
     partner: Option<(LegId, Instant)>,
     /// Since when nothing has come from the far end.
@@ -145,9 +147,19 @@ impl LegAudioMonitor {
         }
         if let Some(stretch) = &from {
             self.from.add(stretch);
+            self.rtcp_sent = Some(RtcpReport::after(
+                self.rtcp_sent,
+                stretch,
+                narrow(stats.packets_lost),
+            ));
         }
         if let Some(stretch) = &to {
             self.to.add(stretch);
+            self.rtcp_received = Some(RtcpReport::after(
+                self.rtcp_received,
+                stretch,
+                stats.remote_lost,
+            ));
         }
         let scores = [from, to].map(|one| one.map(|one| one.mos()));
         self.score = scores.into_iter().flatten().min().unwrap_or_default();
@@ -254,6 +266,8 @@ impl LegAudioMonitor {
             mos: self.score,
             is_silent: self.missed_since.is_some(),
             hears_nothing: self.hears_nothing && self.partner.is_some(),
+            rtcp_sent: self.rtcp_sent,
+            rtcp_received: self.rtcp_received,
         })
     }
 

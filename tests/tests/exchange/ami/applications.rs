@@ -37,6 +37,7 @@ fn panels_and_exporters_work() {
     assert!(!format!("{:?}", zeta.log).contains("Pop"));
 
     queue_actions(&phones, &mut panel);
+    rtcp_reports(&phones, &mut remote, &mut reader, &mut zeta);
     let log = String::from_utf8(api.download("/v1/queue-log").expect("permitted")).expect("text");
     let other: Vec<&str> = log
         .lines()
@@ -147,6 +148,18 @@ fn queue_actions(phones: &Phones, panel: &mut Client) {
         Vec::from_iter(queues.iter().map(|queue| queue["loggedin"].as_str())),
         ["0", "1"]
     );
+}
+
+/// Reports reach other nodes, and are masked and scoped.
+fn rtcp_reports(phones: &Phones, remote: &mut Client, reader: &mut Client, zeta: &mut Client) {
+    let call = phones.carrier.call(phones.server, "4000");
+    let report = remote.event("RTCPSent privilege=reporting channel=PJSIP/carrier");
+    assert_eq!(report["report0cumulativelost"], "0");
+    reader.event("RTCPSent calleridnum=****5777");
+    zeta.ok("Ping");
+    assert!(!format!("{:?}", zeta.log).contains("RTCP"));
+    call.hang_up();
+    reader.event("QueueCallerAbandon");
 }
 
 fn auto_answer(api: &Api, host: IpAddr, phones: &Phones, plain: &str) {

@@ -63,7 +63,11 @@ pub fn check_strowger(log: &[Message]) {
 fn header_sets(log: &[Message]) -> HeaderSets {
     let mut instances = BTreeMap::<String, Vec<BTreeSet<String>>>::new();
     for message in log {
-        if let Some(event) = message.get("event") {
+        // RTCP events depend on how long a call happens to last.
+        if let Some(event) = message
+            .get("event")
+            .filter(|event| !event.starts_with("RTCP"))
+        {
             instances
                 .entry(event.clone())
                 .or_default()

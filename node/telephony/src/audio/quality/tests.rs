@@ -99,6 +99,9 @@ fn counts_become_figures_of_both_directions() {
     let quality = sound.quality(now).expect("measured");
     assert_eq!(quality.from.loss, MeanAndWorst(20, 40));
     assert_eq!(quality.to.loss, MeanAndWorst(100, 100));
+    let loss = |report: RtcpReport| (report.serial, report.fraction_lost, report.lost);
+    assert_eq!(sound.rtcp_sent.map(loss), Some((1, 0, 10)));
+    assert_eq!(sound.rtcp_received.map(loss), Some((0, 25, 25)));
     assert!(
         sound
             .take_update(now)
