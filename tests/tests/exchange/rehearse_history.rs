@@ -54,6 +54,7 @@ fn shrinkage_takes_its_share_from_a_busy_agent() {
 }
 
 #[test]
+#[ignore = "make test-long PART=scenarios"]
 fn measured_shrinkage_reproduces_the_history() {
     let files = Rehearsal::of_queue(1, 0, []);
     let calls: Vec<String> = (0..40)

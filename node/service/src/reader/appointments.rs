@@ -41,8 +41,19 @@ impl Calendar {
             .date()
     }
 
+    /// The local time, with its UTC offset in the hour that DST repeats.
     fn local(&self, at: TimeMs) -> String {
-        format_time(at, &self.zone, "%Y-%m-%d %H:%M")
+        let text = format_time(at, &self.zone, "%Y-%m-%d %H:%M");
+        if self.is_ambiguous(&text) {
+            return format_time(at, &self.zone, "%Y-%m-%d %H:%M%:z");
+        }
+        text
+    }
+
+    fn is_ambiguous(&self, local: &str) -> bool {
+        local
+            .parse::<DateTime>()
+            .is_ok_and(|local| self.zone.to_ambiguous_timestamp(local).is_ambiguous())
     }
 
     /// The days from `first`, or today, to the booking horizon.
@@ -63,10 +74,7 @@ impl Calendar {
     }
 
     fn parse_start(&self, text: &str) -> Result<TimeMs, ApiError> {
-        if text.parse::<Timestamp>().is_err()
-            && let Ok(local) = text.parse::<DateTime>()
-            && self.zone.to_ambiguous_timestamp(local).is_ambiguous()
-        {
+        if text.parse::<Timestamp>().is_err() && self.is_ambiguous(text) {
             let what = format!("{text:.40} is skipped or repeated by a DST change");
             return Err(ApiError::bad_request(
                 what,
