@@ -166,6 +166,7 @@ fn repair_runs_each_action_once_across_a_leader_failure() {
     customer.set_policy(Policy::Ring);
     apply_template(&cluster);
     let id = repair_call(&cluster, &customer);
+    cli(&cluster, &format!("case assign {id} a1001"));
     cli(&cluster, &format!("appointment book {id} central next"));
     assert_eq!(
         case_with(&cluster, &id, "dispatch confirm")["step"],
