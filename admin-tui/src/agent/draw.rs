@@ -401,7 +401,7 @@ fn facts(app: &App, call: &DeskCall, card: &DeskCard) -> String {
     let language = app.language;
     let today = card.contacts.iter().filter(|contact| {
         let now = day(&contact.at, &app.zone);
-        now.is_some() && now == day(&call.since_at, &app.zone)
+        contact.channel != "visit" && now.is_some() && now == day(&call.since_at, &app.zone)
     });
     // A call that is over is among the contacts already.
     let today = today.count() + usize::from(call.state != "wrap_up");

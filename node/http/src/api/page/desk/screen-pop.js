@@ -117,7 +117,8 @@ function Chips(desk, call) {
   const tier = card?.standing.tier ?? card?.customer?.tier;
   const fetched = card?.customer?.fetched_at;
   // A call in wrap-up is already among the contacts.
-  const today = (card?.contacts.filter(({ at, channel }) => isToday(at) && !(channel in CHANNEL_ICONS)).length ?? 0) + (call.state === 'wrap_up' ? 0 : 1);
+  const calls = card?.contacts.filter(({ at, channel }) => isToday(at) && channel !== 'visit' && !(channel in CHANNEL_ICONS));
+  const today = (calls?.length ?? 0) + (call.state === 'wrap_up' ? 0 : 1);
   const facts = [
     call.queue && say('in_queue', { name: call.queue }),
     call.waited_ms && say('waited', { time: clock(call.waited_ms) }),
