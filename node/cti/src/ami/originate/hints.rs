@@ -53,6 +53,7 @@ impl Hints {
             .iter()
             .any(|word| header.contains(word))
                 && !header.contains("manual");
+            self.auto_answer |= header.contains("info") && header.contains("answer");
         } else if ["CALLERID(NUM)", "CALLERID(NUMBER)", "CALLERID(ALL)"].contains(&upper.as_str()) {
             self.caller_ids.push(split_caller_id(value).1.to_owned());
         } else if let Ok(name) = stored_name(name) {
@@ -136,6 +137,9 @@ mod tests {
         hints.assign("CALLERID(all)", "Sales <030555010>");
         assert!(hints.auto_answer);
         assert_eq!(hints.caller_ids, ["030555010"]);
+        let mut plain = Hints::default();
+        plain.assign("SIPADDHEADER", "Alert-Info: answer");
+        assert!(plain.auto_answer);
     }
 
     #[test]
