@@ -545,7 +545,7 @@ async fn hours_are_shown_for_now_and_a_day_and_opened_by_hand() {
         .concat();
     let text = format!(
         "{SITE}[[hours]]\nname = \"office\"\ntimezone = \"Europe/Berlin\"\n{week}\
-         [[holiday]]\nhours = \"office\"\ndate = \"2027-01-01\"\nopen = \"\"\n"
+         [[holiday]]\nhours = \"office\"\ndate = \"2020-01-01\"\nopen = \"\"\n"
     );
     let (status, _, said) = bench
         .ask("POST", "/v1/site", Some(&upload(&text, &[], false)))
@@ -578,7 +578,7 @@ async fn hours_are_shown_for_now_and_a_day_and_opened_by_hand() {
     let (status, body, _) = bench.ask("POST", "/v1/commands", Some(&endless)).await;
     assert_eq!((status, text_at(&body, "/error/code")), (400, "SW0603"));
 
-    let day = bench.get("/v1/hours/office/days/2027-01-01").await;
+    let day = bench.get("/v1/hours/office/days/2020-01-01").await;
     assert_eq!(day.pointer("/holiday"), Some(&json!(true)));
     assert_eq!(day.pointer("/spans"), Some(&json!([])));
     let day = bench.get("/v1/hours/office/days/2027-03-28").await;
