@@ -235,7 +235,8 @@ async fn every_role_may_use_what_the_table_says() {
         for operation in permissions::all().filter(is_text) {
             // Metrics are open on this machine, and the customer is none of a live call.
             let is_open = operation.path == "/metrics";
-            let is_hidden = operation.name == "customer show" && scope != AccessScope::Everything;
+            let is_hidden = ["customer show", "customer visit"].contains(&operation.name)
+                && scope != AccessScope::Everything;
             let (path, body) = request(&values, operation);
             let (status, code) = bench.status(&token, operation.method, &path, &body).await;
             let permitted = is_open || (operation.permits(role, &scope) && !is_hidden);

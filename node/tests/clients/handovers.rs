@@ -155,7 +155,9 @@ impl Centre {
         let mut found = Vec::new();
         for path in paths {
             let (status, _, text) = self.bench.ask_as(Some(token), "GET", &path, None).await;
-            if status == 200 && has_trace(&text) {
+            // The `Link` header of a deprecated path repeats the requested ID.
+            let mut lines = text.lines().filter(|line| !line.starts_with("link: "));
+            if status == 200 && lines.any(has_trace) {
                 found.push(path);
             }
         }
