@@ -17,7 +17,7 @@ async fn apply_teams(bench: &Bench, a1: &str, c1: &str) {
 async fn read(bench: &Bench, token: &str, path: &str) -> String {
     let (status, _, text) = bench.ask_as(Some(token), "GET", path, None).await;
     assert_eq!(status, 200, "{path}: {text}");
-    text
+    text.split_once("\r\n\r\n").expect("a body").1.to_owned()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -34,9 +34,17 @@ async fn team_lead_supervises_only_the_team_in_a_shared_queue() {
     bench.agent_answers(call).await;
     let repair = json!({"kind": "repair", "owner": "agent:c1"});
     bench.ask("POST", "/v1/cases", Some(&repair)).await;
-    for path in ["/v1/agents", "/v1/calls", "/v1/cases", "/v1/board"] {
+    for path in ["/v1/agents", "/v1/calls", "/v1/cases"] {
         assert!(read(&bench, &night, path).await.contains("c1\""), "{path}");
         assert!(!read(&bench, &day, path).await.contains("c1\""), "{path}");
+    }
+    for (token, talking) in [(&day, 0), (&night, 1)] {
+        let (_, board, _) = bench.ask_as(Some(token), "GET", "/v1/board", None).await;
+        assert_eq!(
+            board["agents"]["talking"].as_u64().unwrap_or(0),
+            talking,
+            "{board}"
+        );
     }
     let pause = json!({"id": "x", "type": "agent_pause", "agent": "c1", "reason": ""});
     for (token, expected) in [(&day, 403), (&night, 200)] {

@@ -134,7 +134,13 @@ pub fn show_queue(
 
 fn agents(state: &State, by: &BoardViewer<'_>, census: &Census, queues: &[TenantQueue]) -> Agents {
     let mut found = Agents::default();
-    let mut serves = vec![by.scope.is_unrestricted(); census.agents.len()];
+    let teams = by.scope.teams();
+    let is_led =
+        |agent: &CountedAgent| teams.is_some_and(|teams| teams.agents.contains(&agent.key.1));
+    let all = census.agents.iter();
+    let mut serves: Vec<bool> = all
+        .map(|agent| by.scope.is_unrestricted() || is_led(agent))
+        .collect();
     for key in queues {
         let mut staff = Staff::default();
         for &index in census.members.get(key).into_iter().flatten() {
