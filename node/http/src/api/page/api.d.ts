@@ -442,20 +442,20 @@ export type DeskLead = {
   product: DeskProduct | null;
 };
 
+export type DeskLiveCall = {
+  answered_at: string | null;
+  call_data: Record<string, string>;
+  direction: Direction;
+  id: string;
+  number: string;
+  queue: string | null;
+};
+
 export type DeskMatch = {
   id: string;
   name: string;
   numbers: Array<string>;
   tier: string | null;
-};
-
-export type DeskLiveCall = {
-  answered_at: string | null;
-  call_data: Record<string, string>;
-  direction: string;
-  id: string;
-  number: string;
-  queue: string | null;
 };
 
 export type DeskMessage = {
