@@ -70,8 +70,8 @@ fn table(listing: Listing, table: Table) -> Listing {
 fn commands_and_rows_keep_their_encodings() {
     let commands = Listing::default().of::<Command>("Command", encode_row, decode_row);
     let all = Table::ALL.into_iter().fold(commands, table);
-    let all = all.in_order::<Register>("RegisterInOrder", 28, encode_positional, decode_row);
-    let all = all.in_order::<Binding>("BindingInOrder", 24, encode_positional, decode_row);
+    let all = all.in_order::<Register>("RegisterInOrder", 29, encode_positional, decode_row);
+    let all = all.in_order::<Binding>("BindingInOrder", 25, encode_positional, decode_row);
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/centre/frozen");
     all.check(&folder, FEATURE_LEVEL);
 
