@@ -65,10 +65,9 @@ fn example_page_dials_and_gets_call_events() {
     click(&mut popup, "#login button");
     click(&mut frame, "#phone-on");
     frame.shows_in(SOON, "#phone-state", "ready");
-    click(&mut frame, "#do-sign_in");
-    frame.shows_in(SOON, "#state", "Ready");
     host.click("a");
     host.shows(SOON, "Sign in to make calls.");
+    click(&mut frame, "#do-sign_in");
     frame.shows_in(SOON, "#state", "Ready");
 
     host.click("a");
