@@ -46,7 +46,7 @@ fn backend() -> Receiver<Request> {
 fn apply_template(cluster: &Cluster) {
     cli(
         cluster,
-        "site new own.toml --template appliance-repair --country DE --number +49305554000 --trunk 127.0.0.52:5070",
+        "site new own.toml --name demo --domain demo.invalid --template appliance-repair --country DE --number +49305554000 --trunk 127.0.0.52:5070",
     );
     let folder = cluster.site_folder();
     let text = std::fs::read_to_string(folder.join("own.toml")).expect("generated");
