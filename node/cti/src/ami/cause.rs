@@ -22,7 +22,7 @@ pub(super) fn hangup_cause(channel: Channel<'_>) -> Cause {
         if is_up && is_abandoned && own == Cause::NORMAL {
             UNDEFINED
         } else {
-            from_sip(own)
+            from_sip(own, is_up)
         }
     } else {
         // Dial() passes a caller's cancel on to the phones, and a phone's refusal back to the caller.
@@ -46,7 +46,11 @@ pub(super) fn hangup_cause(channel: Channel<'_>) -> Cause {
 }
 
 /// The mapping of `res_pjsip`. A cause that did not come from the status, such as a `Reason` header's, is kept.
-fn from_sip(cause: Cause) -> u16 {
+fn from_sip(cause: Cause, is_up: bool) -> u16 {
+    // The core records a BYE just after the answer as a cancellation. For Asterisk it is a normal hangup.
+    if is_up && cause == Cause::CANCELLED {
+        return Cause::NORMAL.q850;
+    }
     if cause != Cause::from_status(cause.status) {
         return cause.q850;
     }
@@ -112,5 +116,16 @@ pub(super) fn cause_text(cause: u16) -> &'static str {
         102 => "Recover on timer expiry",
         127 => "Interworking, unspecified",
         _ => "Unknown",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bye_that_crosses_the_answer_is_normal_clearing() {
+        assert_eq!(from_sip(Cause::CANCELLED, true), 16);
+        assert_eq!(from_sip(Cause::CANCELLED, false), 127);
     }
 }
