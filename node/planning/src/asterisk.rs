@@ -6,12 +6,10 @@ mod queue_log;
 mod tests;
 
 use std::collections::BTreeMap;
-use std::io::{BufRead, Read};
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use strowger_table::cell::excerpt;
-use strowger_table::{Error, Source};
+use strowger_table::{Error, Options, RawTable, Source};
 
 use crate::limits;
 use crate::local_time::{DAY_MIN, at_minute, minute_of};
@@ -19,6 +17,8 @@ use crate::series::Series;
 
 /// The interval to which calls are summed for a forecast.
 const INTERVAL_MIN: u16 = 30;
+
+const SKIPPED_TITLES: &str = "lines above the first record are skipped";
 
 /// How a call left its queue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -58,6 +58,8 @@ pub struct CallLog {
     pub calls: Vec<LoggedCall>,
     /// When each member was logged in and not paused; only a `queue_log` has that.
     pub presence: Vec<(String, Timestamp, Timestamp)>,
+    /// The transfers by agents; only a `queue_log` marks them.
+    pub transfers: usize,
     /// What was assumed or left out, for the user to read.
     pub notes: Vec<String>,
     /// Its times are absolute, not local.
@@ -69,21 +71,20 @@ impl CallLog {
     ///
     /// # Errors
     /// The file is unreadable or too large, or has an invalid line.
-    pub fn read(source: &Source, zone: &TimeZone) -> Result<Option<Self>, Error> {
-        let head: Vec<String> = lines(source)
-            .take(2)
-            .map_while(Result::ok)
-            .map(|(_, text)| text)
-            .collect();
-        if head
-            .first()
-            .is_some_and(|text| queue_log::parse(text).is_some())
-        {
-            return queue_log::read(source).map(Some);
+    pub fn read(
+        source: &Source,
+        options: &Options,
+        zone: &TimeZone,
+    ) -> Result<Option<Self>, Error> {
+        for table in RawTable::candidates(source, options)? {
+            if queue_log::detect(&table) {
+                return queue_log::read(&table).map(Some);
+            }
+            if let Some(layout) = table.head().find_map(cdr::Layout::detect) {
+                return cdr::read(&table, &layout, options, zone).map(Some);
+            }
         }
-        cdr::Layout::detect(&head)
-            .map(|layout| cdr::read(source, &layout, zone))
-            .transpose()
+        Ok(None)
     }
 
     /// Calls per half-hour of local time. A day without any call has no data, since a rotated log may be missing.
@@ -157,46 +158,8 @@ fn check_size(entries: usize) -> Result<(), Error> {
     Ok(())
 }
 
-fn invalid_line(kind: &str, line: u64, text: &str) -> Error {
-    Error::new(
-        format!("invalid {kind} line \"{}\"", excerpt(text)),
-        "correct or remove the line",
-    )
-    .at(line)
-}
-
 /// A duration of up to a day. Asterisk logs a Unix time instead when it has missed a start.
 fn seconds(text: &str) -> Option<i64> {
     let whole = text.split('.').next()?.parse::<i64>().ok();
     whole.filter(|seconds| (0..=86_400).contains(seconds))
-}
-
-/// The non-empty lines with their numbers. Caller names may be in any encoding, and are not needed.
-fn lines(source: &Source) -> impl Iterator<Item = Result<(u64, String), Error>> {
-    let (mut reader, mut line) = (source.reader(), 0_u64);
-    std::iter::from_fn(move || {
-        loop {
-            let mut bytes = Vec::new();
-            line += 1;
-            match reader
-                .by_ref()
-                .take(limits::LOG_LINE_BYTES_MAX as u64)
-                .read_until(b'\n', &mut bytes)
-            {
-                Err(error) => return Some(Err(Error::from(error))),
-                Ok(0) => return None,
-                Ok(limits::LOG_LINE_BYTES_MAX) => {
-                    return Some(Err(Error::new("the line is too long", "remove it").at(line)));
-                }
-                Ok(_) => {}
-            }
-            let text = String::from_utf8_lossy(&bytes)
-                .trim_start_matches('\u{feff}')
-                .trim()
-                .to_owned();
-            if !text.is_empty() {
-                return Some(Ok((line, text)));
-            }
-        }
-    })
 }

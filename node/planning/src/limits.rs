@@ -35,6 +35,3 @@ pub const ACTIVITY_CHARS_MAX: usize = 40;
 
 /// Calls, or agent periods, in an Asterisk log. They are held in memory.
 pub const LOG_CALLS_MAX: usize = 5_000_000;
-
-/// Bytes in a line of such a log; more means that it is another kind of file.
-pub const LOG_LINE_BYTES_MAX: usize = 65_536;

@@ -17,7 +17,7 @@ pub type WorkPeriod = (String, u64, u64);
 /// The periods, by agent and start.
 pub fn read(file: &Path, reader: &Options, clock: &Clock) -> Result<Vec<WorkPeriod>, Error> {
     let source = Source::open(file)?;
-    let mut periods = match CallLog::read(&source, &clock.0)? {
+    let mut periods = match CallLog::read(&source, reader, &clock.0)? {
         Some(log) => from_log(&log)?,
         None => from_table(&source, reader, clock)?,
     };

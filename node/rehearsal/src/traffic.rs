@@ -83,8 +83,11 @@ impl Traffic {
             ..reader
         };
         let source = Source::open(&options.calls)?;
-        let log = CallLog::read(&source, &clock.0)?;
-        let source = log.as_ref().map_or(source, CallLog::to_table);
+        let log = CallLog::read(&source, &reader, &clock.0)?;
+        let (source, reader) = match &log {
+            Some(log) => (log.to_table(), Options::default()),
+            None => (source, reader),
+        };
         let mut table = Table::open(&source, &calls::schema(), &reader)?;
         let has_time_headings = table
             .columns

@@ -10,6 +10,8 @@ use crate::{Options, Row, Schema, Source, cell, fold, limits};
 /// Bytes of a cell that can still be a heading.
 const HEADING_BYTES: usize = 256;
 
+pub const SEPARATORS: [char; 4] = ['|', '\t', ';', ','];
+
 #[derive(Default)]
 pub struct Header {
     /// `None` if the data starts on the first line.
@@ -33,7 +35,7 @@ pub fn detect_delimiter(
         separator,
     };
     // The last of equally good separators wins.
-    let best = ['|', '\t', ';', ','].into_iter().max_by_key(|separator| {
+    let best = SEPARATORS.into_iter().max_by_key(|separator| {
         let grid = grid(*separator);
         let (header, rows) = (find(&grid, schema, options), sample(&grid));
         let width = header

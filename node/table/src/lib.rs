@@ -16,6 +16,7 @@ pub mod limits;
 mod notation;
 pub mod number;
 pub mod pbx;
+mod raw;
 mod schema;
 mod source;
 mod table;
@@ -25,6 +26,7 @@ mod workbook;
 use std::fmt;
 
 pub use self::notation::Locale;
+pub use self::raw::RawTable;
 pub use self::schema::{CellFormat, Field, Schema, fold};
 pub use self::source::Source;
 pub use self::table::{Column, Options, REJECT_COLUMNS, Row, Table};

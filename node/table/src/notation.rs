@@ -264,6 +264,15 @@ impl Evidence {
         }
     }
 
+    /// A notation that fits every cell.
+    pub fn first_possible(&self) -> Option<Notation> {
+        let found = self
+            .candidates
+            .iter()
+            .find(|(_, excluded)| excluded.is_none());
+        found.map(|(notation, _)| *notation)
+    }
+
     /// The column's notation; `None` if no cell depends on one. An assumption is added to `notes`.
     pub fn resolve(
         &self,

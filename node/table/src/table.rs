@@ -529,6 +529,13 @@ impl Column {
     }
 }
 
+/// The non-empty sheets, visible ones first.
+pub(crate) fn grids(source: &Source, options: &Options) -> Result<Vec<Grid>, Error> {
+    let (mut sheets, _) = sheets(source, &Schema::default(), options)?;
+    sheets.sort_by_key(|sheet| sheet.is_hidden);
+    Ok(sheets.into_iter().map(|sheet| sheet.grid).collect())
+}
+
 /// The non-empty sheets, at least one, and notes on the file. The format is detected by content.
 fn sheets(
     source: &Source,

@@ -1,29 +1,49 @@
-//! `Master.csv`, or a CSV export of the `cdr` table. A queue call has a row for each member that rang.
+//! `Master.csv`, or an export of the `cdr` table. A queue call has a row for each member that rang.
 
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
-use strowger_table::{Error, Source};
+use strowger_table::cell::excerpt;
+use strowger_table::date::{self, DateOrder};
+use strowger_table::{Error, Options, RawTable, Row, fold};
 
-use super::{CallLog, CallResult, LoggedCall, check_size, invalid_line, lines, seconds};
+use super::{CallLog, CallResult, LoggedCall, SKIPPED_TITLES, check_size, seconds};
 
 /// The columns of `cdr_csv`, which writes no header. The last is optional.
 const MASTER: &str = "accountcode,src,dst,dcontext,clid,channel,dstchannel,lastapp,lastdata,start,answer,end,\
     duration,billsec,disposition,amaflags,uniqueid";
+const REQUIRED: [&str; 6] = [
+    "channel",
+    "lastapp",
+    "lastdata",
+    "duration",
+    "billsec",
+    "disposition",
+];
+const DISPOSITIONS: [&str; 6] = [
+    "answered",
+    "noanswer",
+    "busy",
+    "failed",
+    "congestion",
+    "cancel",
+];
 /// Rows of one channel that are further apart are separate calls, since channel names are reused.
 const ROW_GAP_S: i64 = 600;
 
 pub(super) struct Layout {
     columns: Vec<String>,
+    start_column: usize,
+    /// The header, or else the first record.
+    first: Row,
     has_header: bool,
 }
 
 struct Cdr {
     /// The same for all rows of a call in one queue.
     key: String,
-    start: DateTime,
     queue: Option<String>,
     number: String,
     duration_s: i64,
@@ -32,62 +52,104 @@ struct Cdr {
 }
 
 impl Layout {
-    /// Recognises the format by the first two lines.
-    pub(super) fn detect(head: &[String]) -> Option<Self> {
-        let heading = head.first()?.to_lowercase().replace("calldate", "start");
-        [(MASTER, false), (heading.as_str(), true)]
-            .map(|(names, has_header)| Self {
-                columns: split(names),
-                has_header,
-            })
+    /// Recognises a header, or a record of `Master.csv`.
+    pub(super) fn detect(first: Row) -> Option<Self> {
+        let mut columns: Vec<String> = first.cells.iter().map(|text| fold(text)).collect();
+        let has_header = REQUIRED
             .into_iter()
-            .find(|layout| {
-                head.get(usize::from(layout.has_header))
-                    .is_some_and(|text| layout.parse(text).is_some())
-            })
+            .all(|name| columns.iter().any(|column| column == name));
+        if !has_header {
+            columns = MASTER.split(',').map(str::to_owned).collect();
+        }
+        let start_column = columns
+            .iter()
+            .position(|column| matches!(column.as_str(), "start" | "calldate" | "starttime"))?;
+        let layout = Self {
+            columns,
+            start_column,
+            first,
+            has_header,
+        };
+        let is_cdr = has_header
+            || (layout.cell(&layout.first, "channel")?.contains('/')
+                && DISPOSITIONS
+                    .contains(&fold(layout.cell(&layout.first, "disposition")?).as_str()));
+        is_cdr.then_some(layout)
     }
 
-    fn parse(&self, text: &str) -> Option<Cdr> {
-        let cells = split(text);
-        let cell = |name: &str| {
-            let index = self.columns.iter().position(|column| column == name)?;
-            cells.get(index).map(String::as_str)
+    fn cell<'r>(&self, row: &'r Row, name: &str) -> Option<&'r str> {
+        let index = self.columns.iter().position(|column| column == name)?;
+        Some(row.cells.get(index).map_or("", String::as_str))
+    }
+
+    /// Ignores [`Row::error`], since caller names may be in any encoding and are not needed.
+    fn parse(&self, row: &Row) -> Result<Cdr, Error> {
+        let cell = |name: &str| self.cell(row, name).unwrap_or_default();
+        let duration = |name: &str| match cell(name).parse::<f64>() {
+            Ok(_) => Ok(seconds(cell(name)).unwrap_or(0)),
+            Err(_) => Err(invalid(row, name, cell(name), "1260")),
         };
-        let duration = |name: &str| {
-            let text = cell(name).filter(|text| text.parse::<f64>().is_ok());
-            text.map(|text| seconds(text).unwrap_or(0))
-        };
-        let is_queue = cell("lastapp")?.eq_ignore_ascii_case("queue");
-        let queue = cell("lastdata")?
+        let (duration_s, billed_s) = (duration("duration")?, duration("billsec")?);
+        if cell("disposition").is_empty() {
+            return Err(invalid(row, "disposition", "", "ANSWERED"));
+        }
+        let is_queue = fold(cell("lastapp")) == "queue";
+        let queue = cell("lastdata")
             .split([',', '|'])
             .next()
             .filter(|_| is_queue);
         // The dial plan's own Answer() also makes a row ANSWERED, but without a member's channel.
-        let is_answered =
-            cell("disposition")? == "ANSWERED" && (!is_queue || cell("dstchannel") != Some(""));
-        let key = [Some(cell("channel")?), cell("uniqueid"), cell("src"), queue];
-        Some(Cdr {
-            key: key.map(Option::unwrap_or_default).join("|"),
-            start: cell("start")?.parse().ok()?,
+        let is_answered = fold(cell("disposition")) == "answered"
+            && (!is_queue || self.cell(row, "dstchannel") != Some(""));
+        Ok(Cdr {
+            key: [
+                cell("channel"),
+                cell("uniqueid"),
+                cell("src"),
+                queue.unwrap_or_default(),
+            ]
+            .join("|"),
             queue: queue.map(str::to_owned),
-            number: cell("dst")
-                .filter(|_| !is_queue)
-                .unwrap_or_default()
-                .to_owned(),
-            duration_s: duration("duration")?,
-            talk_s: is_answered.then_some(duration("billsec")?),
+            number: if is_queue {
+                String::new()
+            } else {
+                cell("dst").to_owned()
+            },
+            duration_s,
+            talk_s: is_answered.then_some(billed_s),
         })
     }
 }
 
-pub(super) fn read(source: &Source, layout: &Layout, zone: &TimeZone) -> Result<CallLog, Error> {
+pub(super) fn read(
+    table: &RawTable,
+    layout: &Layout,
+    options: &Options,
+    zone: &TimeZone,
+) -> Result<CallLog, Error> {
     let mut log = CallLog::default();
     let mut known: BTreeMap<String, usize> = BTreeMap::new();
-    for item in lines(source).skip(usize::from(layout.has_header)) {
-        let (line, text) = item?;
-        let invalid = || invalid_line("CDR", line, &text);
-        let row = layout.parse(&text).ok_or_else(invalid)?;
-        let at = zone.to_timestamp(row.start).map_err(|_| invalid())?;
+    let mut order: Option<DateOrder> = None;
+    let titles = table.head().filter(|row| row.line < layout.first.line);
+    log.note(titles.count(), SKIPPED_TITLES);
+    for row in table.rows() {
+        let row = row?;
+        if row.line < layout.first.line || (layout.has_header && row.cells == layout.first.cells) {
+            continue;
+        }
+        let start = row
+            .cells
+            .get(layout.start_column)
+            .map_or("", String::as_str);
+        let at = instant(start, zone);
+        // Only a file that a spreadsheet has rewritten needs this second pass.
+        if at.is_none() && order.is_none() {
+            order = Some(table.date_order(layout.start_column, options, &mut log.notes)?);
+        }
+        let at = at
+            .or_else(|| instant(&date::normalize(start, order?)?, zone))
+            .ok_or_else(|| invalid(&row, "start", start, "2027-03-01 09:00:15"))?;
+        let row = layout.parse(&row)?;
         let same = known.get(&row.key).copied().filter(|index| {
             let call = &log.calls[*index];
             (at.as_second() - call.at.as_second()).abs() <= call.wait_s.unwrap_or(0) + ROW_GAP_S
@@ -106,6 +168,15 @@ pub(super) fn read(source: &Source, layout: &Layout, zone: &TimeZone) -> Result<
         }
         add_row(&mut log.calls[index], at, &row);
     }
+    if order.is_some() && log.calls.iter().all(|call| call.at.as_second() % 60 == 0) {
+        let note = "the start times have no seconds, which distorts waits; use the file as Asterisk wrote it";
+        log.notes.push(note.to_owned());
+    }
+    retain_queue_calls(&mut log);
+    Ok(log)
+}
+
+fn retain_queue_calls(log: &mut CallLog) {
     let others = log
         .calls
         .iter()
@@ -120,10 +191,8 @@ pub(super) fn read(source: &Source, layout: &Layout, zone: &TimeZone) -> Result<
         log.calls.retain(|call| !call.queue.is_empty());
         log.note(others, "calls that did not end in Queue() are left out");
     }
-    let caveat =
-        "CDRs count the wait as talk time if the dial plan answers first; a queue_log is exact";
+    let caveat = "CDRs count the wait as talk time if the dial plan answers first, and omit transfers other than to another queue; a queue_log is exact";
     log.notes.push(caveat.to_owned());
-    Ok(log)
 }
 
 /// The wait lasts from the earliest row until the answer, or else until the last row ends.
@@ -142,12 +211,16 @@ fn add_row(call: &mut LoggedCall, at: Timestamp, row: &Cdr) {
     call.wait_s = Some((waited_until - call.at.as_second()).clamp(0, 86_400));
 }
 
-/// Splits a CSV line. Quotes within a cell are dropped, since only the unused caller name has them.
-fn split(text: &str) -> Vec<String> {
-    let mut is_quoted = false;
-    let cells = text.split(|letter: char| {
-        is_quoted ^= letter == '"';
-        letter == ',' && !is_quoted
-    });
-    cells.map(|cell| cell.trim().replace('"', "")).collect()
+/// An ISO 8601 time, which is in `zone` unless it has an offset.
+fn instant(text: &str, zone: &TimeZone) -> Option<Timestamp> {
+    let local = || zone.to_timestamp(text.parse::<DateTime>().ok()?).ok();
+    text.parse::<Timestamp>().ok().or_else(local)
+}
+
+fn invalid(row: &Row, field: &str, text: &str, example: &str) -> Error {
+    Error::new(
+        format!("invalid CDR {field} \"{}\"", excerpt(text)),
+        format!("write it like {example}, or remove the line"),
+    )
+    .at(row.line)
 }

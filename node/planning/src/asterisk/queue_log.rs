@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use strowger_table::{Error, Source};
+use strowger_table::cell::excerpt;
+use strowger_table::{Error, RawTable, Row};
 
-use super::{CallLog, CallResult, LoggedCall, check_size, invalid_line, lines, seconds};
+use super::{CallLog, CallResult, LoggedCall, SKIPPED_TITLES, check_size, seconds};
 
-pub(super) struct Entry<'t> {
+struct Entry<'t> {
     at: Timestamp,
     call: &'t str,
     queue: &'t str,
@@ -16,8 +17,21 @@ pub(super) struct Entry<'t> {
     data: Vec<&'t str>,
 }
 
-pub(super) fn parse(text: &str) -> Option<Entry<'_>> {
-    let mut fields = text.split('|');
+/// Other tables may begin with a number too, so an edited log must show one of Asterisk's own events.
+pub(super) fn detect(table: &RawTable) -> bool {
+    table.head().enumerate().any(|(index, row)| {
+        parse(&row).is_some_and(|entry| {
+            (index == 0 && table.separator() == Some('|'))
+                || matches!(
+                    entry.event,
+                    "QUEUESTART" | "ENTERQUEUE" | "ADDMEMBER" | "RINGNOANSWER"
+                )
+        })
+    })
+}
+
+fn parse(row: &Row) -> Option<Entry<'_>> {
+    let mut fields = row.cells.iter().map(String::as_str);
     let entry = Entry {
         at: Timestamp::from_second(fields.next()?.split('.').next()?.parse().ok()?).ok()?,
         call: fields.next()?,
@@ -50,11 +64,23 @@ struct LogReader {
     orphans: usize,
 }
 
-pub(super) fn read(source: &Source) -> Result<CallLog, Error> {
-    let (mut reader, mut first, mut last) = (LogReader::default(), None, Timestamp::MIN);
-    for item in lines(source) {
-        let (line, text) = item?;
-        let entry = parse(&text).ok_or_else(|| invalid_line("queue_log", line, &text))?;
+pub(super) fn read(table: &RawTable) -> Result<CallLog, Error> {
+    let (mut reader, mut first, mut last) =
+        (LogReader::default(), None::<Timestamp>, Timestamp::MIN);
+    let mut titles = 0;
+    for row in table.rows() {
+        let row = row?;
+        let Some(entry) = parse(&row) else {
+            if first.is_none() {
+                titles += 1;
+                continue;
+            }
+            let what = format!(
+                "invalid queue_log line \"{}\"",
+                excerpt(&row.cells.join("|"))
+            );
+            return Err(Error::new(what, "correct or remove the line").at(row.line));
+        };
         last = last.max(entry.at);
         reader.follow_call(&entry);
         reader.follow_member(&entry, *first.get_or_insert(entry.at));
@@ -72,6 +98,7 @@ pub(super) fn read(source: &Source) -> Result<CallLog, Error> {
             .extend(member.available_since.map(|since| (name, since, last)));
     }
     log.is_utc = true;
+    log.note(titles, SKIPPED_TITLES);
     log.note(reader.orphans, "calls without ENTERQUEUE are left out");
     log.note(reader.open.len(), "calls whose end is not in the log");
     Ok(log)
@@ -119,6 +146,7 @@ impl LogReader {
             Some(result) => (call.result, call.wait_s) = (result, duration),
             None => call.talk_s = duration,
         }
+        self.log.transfers += usize::from(entry.event.ends_with("TRANSFER"));
         if result != Some(CallResult::Answered) {
             self.open.remove(&key);
         }

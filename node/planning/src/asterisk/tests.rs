@@ -20,7 +20,11 @@ const MASTER: &str = r#""","555","s","in","""Li, A"" <555>","SIP/t-1","SIP/2-2",
 "#;
 
 fn read(text: &str) -> Result<Option<CallLog>, Error> {
-    CallLog::read(&Source::from(text.as_bytes()), &TimeZone::UTC)
+    CallLog::read(
+        &Source::from(text.as_bytes()),
+        &Options::default(),
+        &TimeZone::UTC,
+    )
 }
 
 #[test]
@@ -58,4 +62,31 @@ fn other_tables_pass_and_damaged_lines_are_named() {
             Some(line)
         );
     }
+}
+
+#[test]
+fn logs_saved_by_editors_and_spreadsheets_give_the_same_calls() {
+    let header = "accountcode,src,dst,dcontext,clid,channel,dstchannel,Last App,lastdata,calldate,answer,end,\
+        duration,billsec,disposition,amaflags\n";
+    let expected = read(QUEUE_LOG).expect("valid").expect("a log").calls;
+    for text in [
+        QUEUE_LOG.replace('\n', "\r"),
+        format!("CONNECT|3\n{QUEUE_LOG}"),
+        MASTER.replace('\n', "\r"),
+        MASTER.replace("Li, A", "Li,\nA"),
+        MASTER.replace("2027-01-15", "1/15/2027"),
+        format!("Calls in January\n{MASTER},,,,\n"),
+        format!("sep=;\n{header}{MASTER}{header}")
+            .replace(',', ";")
+            .replace(";t", ",t")
+            .replace("2027-01-15", "15.01.2027"),
+    ] {
+        assert_eq!(
+            read(&text).expect(&text).expect(&text).calls,
+            expected,
+            "{text}"
+        );
+    }
+    let error = read(&MASTER.replace("2027-01-15", "1/2/2027")).expect_err("ambiguous");
+    assert!(error.next.contains("--date-order"), "{error}");
 }

@@ -127,11 +127,11 @@ impl FormatArgs {
             encoding: self.encoding.clone(),
         };
         let source = args.source()?;
-        let log = CallLog::read(&source, &zone.cloned().unwrap_or(TimeZone::UTC));
+        let options = args.options_in(Locale::default(), &self.notation);
+        let log = CallLog::read(&source, &options, &zone.cloned().unwrap_or(TimeZone::UTC));
         if let Some(log) = log.map_err(|error| args.failure(error))? {
             return Ok(log.series(zone));
         }
-        let options = args.options_in(Locale::default(), &self.notation);
         let table = Table::open(&source, &series::schema(), &options)
             .map_err(|error| args.failure(error))?;
         let series = Series::read(&table, zone).map_err(|error| args.failure(error))?;
