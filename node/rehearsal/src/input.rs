@@ -6,7 +6,7 @@ use strowger_core::site::Site;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_table::cell::excerpt;
 use strowger_table::date::DateOrder;
-use strowger_table::{Error, Locale, Options};
+use strowger_table::{Error, Locale, Options, Table};
 
 use crate::{RehearseOptions, limits};
 
@@ -34,6 +34,15 @@ pub fn table_options(options: &RehearseOptions, site: &Site) -> Options {
 pub fn input_error(file: &Path, error: Error) -> OperatorError {
     let place = error.location(file.display());
     OperatorError::new(code::REHEARSAL_INPUT, error.what, error.next).at(place)
+}
+
+/// What was assumed or ignored in a shift plan or in agent states.
+pub fn table_notes(table: &Table) -> Vec<String> {
+    let (mut notes, ignored) = (table.notes.clone(), table.ignored());
+    if !ignored.is_empty() {
+        notes.push(format!("ignored columns: {}", list(ignored)));
+    }
+    notes
 }
 
 /// The first few names, and the number of the others.

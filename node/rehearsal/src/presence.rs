@@ -8,21 +8,24 @@ use strowger_planning::asterisk::CallLog;
 use strowger_table::cell::excerpt;
 use strowger_table::{CellFormat, Error, Field, Options, Schema, Source, Table, fold};
 
-use crate::limits;
 use crate::time::Clock;
+use crate::{input, limits};
 
 /// An agent as the file names them, with a start and an end.
 pub type WorkPeriod = (String, u64, u64);
 
-/// The periods, by agent and start.
-pub fn read(file: &Path, reader: &Options, clock: &Clock) -> Result<Vec<WorkPeriod>, Error> {
+/// The periods. What was assumed about a table is added to `notes`.
+pub fn read(
+    file: &Path,
+    reader: &Options,
+    clock: &Clock,
+    notes: &mut Vec<String>,
+) -> Result<Vec<WorkPeriod>, Error> {
     let source = Source::open(file)?;
-    let mut periods = match CallLog::read(&source, reader, &clock.0)? {
-        Some(log) => from_log(&log)?,
-        None => from_table(&source, reader, clock)?,
-    };
-    periods.sort();
-    Ok(periods)
+    match CallLog::read(&source, reader, &clock.0)? {
+        Some(log) => from_log(&log),
+        None => from_table(&source, reader, clock, notes),
+    }
 }
 
 fn from_log(log: &CallLog) -> Result<Vec<WorkPeriod>, Error> {
@@ -43,7 +46,12 @@ fn from_log(log: &CallLog) -> Result<Vec<WorkPeriod>, Error> {
     Ok(periods.collect())
 }
 
-fn from_table(source: &Source, reader: &Options, local: &Clock) -> Result<Vec<WorkPeriod>, Error> {
+fn from_table(
+    source: &Source,
+    reader: &Options,
+    local: &Clock,
+    notes: &mut Vec<String>,
+) -> Result<Vec<WorkPeriod>, Error> {
     let times = ["started_at", "ended_at", "start", "end"]
         .map(|name| Field::new(name, "").with_format(CellFormat::Date));
     let schema = Schema::new(
@@ -52,6 +60,7 @@ fn from_table(source: &Source, reader: &Options, local: &Clock) -> Result<Vec<Wo
             .chain(times),
     );
     let table = Table::open(source, &schema, reader)?;
+    notes.extend(input::table_notes(&table));
     // The reporting database writes UTC without an offset.
     let utc = Clock(TimeZone::UTC);
     let (clock, start, end) = match table.has("started_at") {

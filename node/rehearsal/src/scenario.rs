@@ -1,13 +1,13 @@
 //! Turns the options into scenarios: a site, a shift plan and failures each. The first is the baseline.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use jiff::civil::{Date, date};
 use jiff::tz::TimeZone;
 use strowger_core::ids::AgentId;
-use strowger_planning::shifts;
+use strowger_planning::shifts::{self, Shift};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_table::{Error, Options, Source, Table};
 
@@ -80,13 +80,13 @@ impl<'o> Rehearsal<'o> {
         let clock = Clock(TimeZone::get(&model.site.timezone).unwrap_or(TimeZone::UTC));
         let reader = input::table_options(options, &model.site);
         let plan = match (&options.shifts, &options.agent_states) {
-            (Some(file), _) => Some(ShiftPlan::read(file, &reader, &clock)?),
+            (Some(file), _) => Some(ShiftPlan::read(file, &reader, &clock, &model)?),
             (None, Some(file)) => Some(ShiftPlan::recorded(file, &reader, &clock)?),
             (None, None) => None,
         };
         let other_plan = other_plans
             .first()
-            .map(|file| ShiftPlan::read(file, &reader, &clock))
+            .map(|file| ShiftPlan::read(file, &reader, &clock, &model))
             .transpose()?;
         let first_shift = plan
             .iter()
@@ -214,12 +214,16 @@ impl<'o> Rehearsal<'o> {
     ) -> Result<Vec<(AgentId, u64, u64)>, OperatorError> {
         let mut work: Vec<(AgentId, u64, u64)> = Vec::new();
         let mut unknown = BTreeSet::new();
+        let mut periods = Vec::new();
         for (name, from, to) in &plan.periods {
             let Some(agent) = model.agent(name) else {
                 unknown.insert(name.as_str());
                 continue;
             };
-            let (from, to) = (*from, *to);
+            periods.push((agent, *from, *to));
+        }
+        periods.sort_unstable();
+        for (agent, from, to) in periods {
             match work.last_mut() {
                 Some(last) if last.0 == *agent && (last.1..=last.2).contains(&from) => {
                     last.2 = last.2.max(to)
@@ -294,7 +298,12 @@ impl<'o> Rehearsal<'o> {
 }
 
 impl<'p> ShiftPlan<'p> {
-    fn read(file: &'p Path, reader: &Options, clock: &Clock) -> Result<Self, OperatorError> {
+    fn read(
+        file: &'p Path,
+        reader: &Options,
+        clock: &Clock,
+        model: &ModelSite,
+    ) -> Result<Self, OperatorError> {
         let failed = |error: Error| input::input_error(file, error);
         let table = Table::open(
             &Source::open(file).map_err(failed)?,
@@ -302,7 +311,9 @@ impl<'p> ShiftPlan<'p> {
             reader,
         )
         .map_err(failed)?;
-        let shifts = shifts::read(&table, Some(&clock.0)).map_err(failed)?;
+        let shifts = shifts::read(&table, Some(&clock.0))
+            .and_then(|entries| merge_aliases(entries, model))
+            .map_err(failed)?;
         let periods = shifts
             .iter()
             .filter(|shift| shift.activity.is_none())
@@ -316,13 +327,14 @@ impl<'p> ShiftPlan<'p> {
             periods: periods.collect(),
             first_day: shifts.iter().map(|shift| shift.day).min(),
             is_recorded: false,
-            notes: table.notes,
+            notes: input::table_notes(&table),
         })
     }
 
     fn recorded(file: &'p Path, reader: &Options, clock: &Clock) -> Result<Self, OperatorError> {
-        let periods =
-            presence::read(file, reader, clock).map_err(|error| input::input_error(file, error))?;
+        let mut notes = Vec::new();
+        let periods = presence::read(file, reader, clock, &mut notes)
+            .map_err(|error| input::input_error(file, error))?;
         Ok(Self {
             file,
             first_day: periods
@@ -331,8 +343,27 @@ impl<'p> ShiftPlan<'p> {
                 .min(),
             periods,
             is_recorded: true,
-            notes: Vec::new(),
+            notes,
         })
+    }
+}
+
+/// Gives each agent one spelling, so that a break is cut from a shift that names the agent differently.
+fn merge_aliases(mut entries: Vec<Shift>, model: &ModelSite) -> Result<Vec<Shift>, Error> {
+    let mut spellings = BTreeMap::<String, String>::new();
+    let mut is_renamed = false;
+    for entry in &mut entries {
+        let key = model
+            .agent(&entry.agent)
+            .map_or_else(|| shifts::alias_key(&entry.agent), ToString::to_string);
+        let first = spellings.entry(key).or_insert_with(|| entry.agent.clone());
+        is_renamed |= *first != entry.agent;
+        entry.agent.clone_from(first);
+    }
+    if is_renamed {
+        shifts::arrange(entries)
+    } else {
+        Ok(entries)
     }
 }
 

@@ -82,3 +82,31 @@ fn measured_shrinkage_reproduces_the_history() {
     );
     assert!((0.18..0.36).contains(&report["shrinkage"].as_f64().expect("a share")));
 }
+
+#[test]
+fn an_agent_may_be_spelled_differently_within_a_file() {
+    let files = Rehearsal::of_queue(1, 0, []);
+    files.write(
+        "calls.csv",
+        "start,talk_s,patience_s\n11:00,9,5\n12:10,9,5\n",
+    );
+    files.write(
+        "plan.csv",
+        "agent,date,start,end,activity,skill\nA0001,2027-03-01,08:00,16:00,,x\na0001,2027-03-01,12:00,12:30,lunch,\n",
+    );
+    files.write(
+        "states.csv",
+        "agent,state,start,end,skill\na0001,ready,2027-03-01 08:00,2027-03-01 12:00,x\n\
+         A0001,ready,2027-03-01 12:30,2027-03-01 16:00,\n",
+    );
+    for arguments in ["--shifts plan.csv", "--agent-states states.csv"] {
+        let report = files.report(&format!("{arguments} --runs 4"));
+        assert_eq!(total(&report, "abandon_rate", "value"), 0.5, "{arguments}");
+        assert!(
+            report["warnings"]
+                .to_string()
+                .contains("ignored columns: skill"),
+            "{report}"
+        );
+    }
+}
