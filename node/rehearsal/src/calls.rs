@@ -55,11 +55,28 @@ pub struct CallList {
     pub records: Vec<Record>,
     pub profiles: Vec<Profile>,
     pub unknown_dispositions: BTreeSet<String>,
+    /// Calls that were transferred, but have no `transfer_to`.
+    pub transferred: usize,
     /// Rows that are not inbound traffic, by reason.
     pub skipped: BTreeMap<&'static str, usize>,
 }
 
 impl CallList {
+    /// A CDR has one row for all parts of a transferred call, and an export does not mark it.
+    pub fn transfer_warning(&self, table: &Table) -> Option<String> {
+        let is_unmarked =
+            table.has("answered_by") && !table.has("transfers") && !table.has("transfer_to");
+        let subject = match self.transferred {
+            0 if is_unmarked => "a CDR export does not mark transfers".to_owned(),
+            0 => return None,
+            count => format!("transferred calls without transfer_to: {count}"),
+        };
+        Some(format!(
+            "{subject}; the whole talk time goes to one agent of the row's queue. \
+             Model transfers with --transfer or a transfer_to column, or replay a queue_log"
+        ))
+    }
+
     pub fn disposition_warning(&self) -> Option<String> {
         let words = crate::input::list(self.unknown_dispositions.iter().map(String::as_str));
         (!self.unknown_dispositions.is_empty()).then(|| {
@@ -92,6 +109,7 @@ pub fn schema() -> Schema {
         Field::new("priority", "tier"),
         Field::new("trunk", ""),
         Field::new("transfer_to", "transferred_to"),
+        Field::new("transfers", "transferred"),
         Field::new("direction", ""),
         Field::new("answered_by", ""),
         Field::new("callback", "callback_of"),
@@ -129,6 +147,7 @@ pub fn read(table: &Table, clock: &Clock, day: Date) -> Result<CallList, Error> 
             list.unknown_dispositions
                 .insert(excerpt(cells.text("disposition")));
         }
+        list.transferred += usize::from(cells.lacks_transfer_target());
         let profile = *known
             .entry(cells.profile()?)
             .or_insert_with_key(|profile: &Profile| {
@@ -189,6 +208,13 @@ impl Cells<'_> {
             "internal" if self.text("queue").is_empty() => Some("internal"),
             _ => None,
         }
+    }
+
+    fn lacks_transfer_target(&self) -> bool {
+        let transfers = fold(self.text("transfers").trim_end_matches(".0"));
+        !transfers.is_empty()
+            && parse_bool(&transfers) != Some(false)
+            && self.text("transfer_to").is_empty()
     }
 
     fn disposition(&self) -> String {

@@ -106,9 +106,18 @@ impl Traffic {
         };
         traffic.rows = table.row_count;
         traffic.notes.extend_from_slice(&table.notes);
-        traffic
-            .notes
-            .extend(log.into_iter().flat_map(|log| log.notes));
+        if let Some(log) = log {
+            traffic.notes.extend(log.notes);
+            if log.transfers > 0 {
+                traffic.notes.push(format!(
+                    "recorded transfers: {}; those to a queue arrive there as new calls at the recorded time, \
+                     and the others occupy no further agent or trunk",
+                    log.transfers
+                ));
+            }
+        } else if options.workload.transfer.is_empty() {
+            traffic.notes.extend(traffic.list.transfer_warning(&table));
+        }
         traffic.notes.extend(traffic.list.disposition_warning());
         traffic.ignored_columns = table.ignored().into_iter().map(str::to_owned).collect();
         traffic.set_period(options.date, clock)?;

@@ -110,3 +110,27 @@ fn an_agent_may_be_spelled_differently_within_a_file() {
         );
     }
 }
+
+#[test]
+fn recorded_transfers_get_a_warning() {
+    let files = Rehearsal::of_queue(1, 0, []);
+    for (calls, warning) in [
+        (
+            "start,talk_s,Answered by\n09:00,9,person\n",
+            "does not mark transfers",
+        ),
+        (
+            "start,talk_s,transfers\n09:00,9,0\n09:01,9,2\n09:02,9,\n",
+            "without transfer_to: 1;",
+        ),
+        (
+            "1800000000|1|main|NONE|ENTERQUEUE||5|1\n1800000000|1|main|SIP/a0001|CONNECT|0\n\
+             1800000030|1|main|SIP/a0001|BLINDTRANSFER|200|office|0|30|1\n",
+            "recorded transfers: 1;",
+        ),
+    ] {
+        files.write("calls.csv", calls);
+        let warnings = files.report("--runs 4")["warnings"].to_string();
+        assert!(warnings.contains(warning), "{warnings}");
+    }
+}
