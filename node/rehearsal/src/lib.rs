@@ -44,6 +44,7 @@ pub fn run(options: &RehearseOptions) -> Result<(), OperatorError> {
     options.check_report_path()?;
     let mut rehearsal = Rehearsal::read(options)?;
     shrinkage::calibrate(&mut rehearsal)?;
+    rehearsal.ensure_interval();
     let runs = play(&rehearsal)?;
     let report = Report::new(&rehearsal, &runs);
     let failed = |error: String| {

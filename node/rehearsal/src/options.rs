@@ -46,7 +46,7 @@ pub struct RehearseOptions {
     /// Random seed; the same seed gives the same result
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(crate) seed: u64,
-    /// Runs per scenario; by default 20 for up to 800 calls, and at least 6
+    /// Runs per scenario; 6 to 20 by default. Too few for a confidence interval are raised to 3 or 4
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=limits::RUNS))]
     pub(crate) runs: Option<u16>,
     /// HTML report; overwritten if it exists

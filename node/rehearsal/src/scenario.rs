@@ -26,6 +26,8 @@ const CHAOS_MS: u64 = 30 * MINUTE;
 const DEFAULT_CALLS: usize = 16_000;
 /// The fewest default runs, which still give a usable confidence interval.
 const RUNS_MIN: usize = 6;
+/// The fewest samples for any interval. With two, it would be 12.7 standard errors wide on each side.
+const SAMPLES_MIN: usize = 3;
 
 pub struct Rehearsal<'o> {
     pub options: &'o RehearseOptions,
@@ -133,6 +135,19 @@ impl<'o> Rehearsal<'o> {
     /// True if breaks are drawn at random in some scenario.
     pub fn has_shrinkage(&self) -> bool {
         self.shrinkage > 0.0 && self.scenarios.iter().any(|one| !one.centre.is_recorded)
+    }
+
+    /// Raises a `--runs` that is too low for a confidence interval. An exact replay is not a sample.
+    pub fn ensure_interval(&mut self) {
+        let has_exact_replay = !self.traffic.is_forecast() && !self.has_shrinkage();
+        let needed = SAMPLES_MIN + usize::from(has_exact_replay);
+        if self.runs < needed {
+            self.warnings.push(format!(
+                "--runs {} is raised to {needed}, the minimum for a confidence interval",
+                self.runs
+            ));
+            self.runs = needed;
+        }
     }
 
     fn warn(&mut self, file: &Path, what: &str) {

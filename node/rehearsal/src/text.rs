@@ -116,9 +116,6 @@ pub fn input(report: &Report) -> Vec<String> {
 
 pub fn method(report: &Report) -> String {
     let method = match (report.input.is_forecast, report.runs) {
-        (_, 1) | (false, 2) => {
-            return "For confidence intervals, use --runs 10.".to_owned();
-        }
         (true, runs) => {
             format!("Means of {runs} runs with Poisson arrivals, ± the 95 % confidence interval.")
         }

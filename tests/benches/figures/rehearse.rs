@@ -23,8 +23,8 @@ pub fn measure(text: &mut String) {
     let scale = asked("SCALE", 1.0);
     text.push_str(
         "## Rehearsal\n\n`strowgerd rehearse` plays a forecast through one queue with 200 agents: 8,600 calls a day, 1,300 in \
-         the busy hour, 510 s of mean talk time and 30 s of wrap-up. The time covers the whole command, with its default of \
-         one run and the HTML report.\n\n| Days | Calls | Seconds | Peak memory, MiB |\n|---|---|---|---|\n",
+         the busy hour, 510 s of mean talk time and 30 s of wrap-up. The time covers the whole command, with the minimum of \
+         three runs and the HTML report.\n\n| Days | Calls | Seconds | Peak memory, MiB |\n|---|---|---|---|\n",
     );
     let [small, large] = [1, 10].map(|days| run(text, days, scale));
     let _ = writeln!(
@@ -58,7 +58,7 @@ fn run(text: &mut String, days: usize, scale: f64) -> f64 {
     let files = Rehearsal::of_queue(200, 30, hours);
     let began = Instant::now();
     let peak_kib =
-        crate::import::peak_kib(files.command("--talk 510s --runs 1").stdout(Stdio::null()));
+        crate::import::peak_kib(files.command("--talk 510s --runs 3").stdout(Stdio::null()));
     let seconds = began.elapsed().as_secs_f64();
     let _ = writeln!(
         text,

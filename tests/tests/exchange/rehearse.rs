@@ -135,6 +135,21 @@ fn campaigns_and_chats_delay_callers_or_are_warned_of() {
 }
 
 #[test]
+fn a_single_run_is_raised_to_give_an_interval() {
+    for (files, runs) in [
+        (Rehearsal::new(SITE, BURST), 4),
+        (Rehearsal::of_queue(1, 0, [5.0; 2]), 3),
+    ] {
+        let report = files.report("--runs 1");
+        assert_eq!(report["runs"], runs);
+        assert!(
+            estimate(&report["scenarios"][0]["totals"]["aht_s"])[1] > 0.0,
+            "{report}"
+        );
+    }
+}
+
+#[test]
 fn priority_overtakes() {
     let calls = "second,priority,talk_s,patience_s\n0,0,100,999\n10,0,50,999\n20,60,50,999\n";
     let report = Rehearsal::new(SITE, calls).report("");
