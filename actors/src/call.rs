@@ -691,7 +691,7 @@ impl CallState {
                 let seen = self.observed.legs.entry(leg).or_default();
                 (seen.known, seen.informed) = (true, informed);
                 seen.noticed = row.join_leave_tones();
-                let rings = row.leg(leg).is_some_and(LegRow::rings_from_other_call);
+                let rings = row.leg(leg).is_some_and(LegRow::has_inherited_invite);
                 if rings && seen.phase == LegPhase::Fresh {
                     seen.phase = LegPhase::Calling;
                 }

@@ -351,6 +351,9 @@ pub struct LegRow {
     /// The end of the grace period, from the loss of its dialog until its phone answers a new one.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub recovery_until: Option<TimeMs>,
+    /// The epoch of its INVITE, if it kept ringing across a failover.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub invite_epoch: Option<u32>,
 }
 
 /// Further state of an emergency call.
@@ -401,6 +404,7 @@ impl LegRow {
             record: None,
             is_unsent: false,
             recovery_until: None,
+            invite_epoch: None,
         }
     }
 

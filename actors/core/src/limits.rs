@@ -66,6 +66,9 @@ pub const FAILED_LOGINS_TOLD: usize = 16;
 /// How long a destination of a trunk may send nothing before a call to it is given up, ms. By then
 /// the INVITE has gone out four times, and every other destination has been tried.
 pub const TRUNK_SILENT_MS: u64 = 5_000;
+/// The shortest response timeout of an INVITE that is retransmitted after a failover. A carrier that has answered may
+/// absorb it, and repeats its 200 only every T2 (4 s).
+pub const CONTINUED_INVITE_MS: u64 = 5_000;
 
 /// The same for a destination that is known to be down, ms. It is only tried because no other is
 /// left.

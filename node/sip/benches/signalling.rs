@@ -106,6 +106,7 @@ fn call(from: &Side, to: SocketAddr) -> (Leg, Events) {
         headers: Vec::new(),
         credentials: None,
         keeps_crossed: false,
+        resumed_epoch: None,
         heard_within: None,
     };
     (

@@ -33,6 +33,11 @@ const EPOCH_CSEQ_STEP: u32 = 100_000;
 /// §8.1.1.5).
 const EPOCHS: u32 = 20_000;
 
+/// A sequence number above all that owners before this epoch have used.
+pub(crate) fn first_cseq(epoch: u32) -> u32 {
+    (epoch % EPOCHS) * EPOCH_CSEQ_STEP
+}
+
 /// Which side started the dialog.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Role {
@@ -215,7 +220,7 @@ impl Dialog {
     /// proxy on the way to it.
     #[must_use]
     pub fn into_resumed(mut self, epoch: u32) -> Self {
-        let least = (epoch % EPOCHS) * EPOCH_CSEQ_STEP;
+        let least = first_cseq(epoch);
         self.local_cseq = least.max(self.local_cseq.saturating_add(IMPORT_CSEQ_JUMP));
         self.flow.connection = None;
         // Over TLS we call servers only, and those listen where we have called them.

@@ -230,6 +230,7 @@ impl Phone {
             headers: Vec::new(),
             credentials: Some(self.credentials()),
             keeps_crossed: false,
+            resumed_epoch: None,
             heard_within: None,
         };
         Ok(self.endpoint.invite(spec, sink)?)

@@ -8,6 +8,7 @@ mod audio_status;
 mod caller_probes;
 mod codec_upgrade;
 mod connected_party;
+mod continued_invite;
 mod declined;
 pub(super) mod dtmf;
 mod early_media;
@@ -156,6 +157,8 @@ pub(super) struct LegEntry {
     /// When the leg was resumed at an address or port that the far end does not know; `None` once
     /// it does.
     moved_at: Option<Instant>,
+    /// The carrier may hold the SDP offer of a former owner.
+    has_stale_offer: bool,
     /// The checkpointed quadrant of our RTP sequence numbers.
     rtp_quadrant: u8,
     /// The notice that the caller has left, if the far end is to hear one.
@@ -323,6 +326,7 @@ impl LegEntry {
             refused: None,
             backlog: Vec::new(),
             moved_at: None,
+            has_stale_offer: false,
             rtp_quadrant: 0,
             late_notice: LateNotice::default(),
             connected: None,
@@ -559,7 +563,9 @@ fn answered(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
             Err((Cause::NO_CODEC, why))
         }
     };
-    if let Err((cause, why)) = taken {
+    // The SDP answer of a continued leg may have gone to the former owner; the re-INVITE gets another.
+    let is_continued = continued_invite::on_answered(shared, leg);
+    if !is_continued && let Err((cause, why)) = taken {
         info!(%leg, %why, "unacceptable SDP answer");
         end_sip(shared, leg, Some(cause.q850));
         return report_event(shared, leg, ended(cause));
@@ -735,6 +741,7 @@ impl Legs for NodeLegs {
     fn send_ack(&self, leg: LegId) {
         if let Some(sip) = self.shared.legs.sip_leg(leg) {
             log_leg_error(leg, sip.ack(None));
+            continued_invite::on_ack_sent(&self.shared, leg);
         }
     }
 

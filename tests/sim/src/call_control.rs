@@ -48,3 +48,15 @@ pub fn command(world: &mut World, state: &State) -> Option<Command> {
         }
     }
 }
+
+/// A call between an extension and a customer, in either order.
+pub fn originate(world: &mut World) -> Command {
+    let n = world.chance.within(1, site::EXTENSIONS);
+    let mut wish = Dial::new(format!("10{n:02}").as_str().into(), format!("077{n}"));
+    wish.options.customer_first = world.chance.once_in(500);
+    Command::Dial {
+        id: String::new(),
+        tenant: site::tenant(),
+        wish,
+    }
+}

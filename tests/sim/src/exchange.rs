@@ -72,6 +72,8 @@ pub struct Entry {
     pub far: Option<u64>,
     /// The epoch under which messages are sent for it.
     pub epoch: u32,
+    /// The epoch of its INVITE, which a CANCEL has to match.
+    invite_epoch: u32,
     incoming: bool,
     answered: bool,
     acked: bool,
@@ -97,6 +99,7 @@ impl Entry {
             call,
             far,
             epoch,
+            invite_epoch: epoch,
             incoming,
             answered: false,
             acked: false,
@@ -393,6 +396,11 @@ impl World {
         let Some(row) = call.leg(leg) else {
             return true;
         };
+        if row.continued_epoch().is_some() {
+            self.count("continued INVITEs");
+            self.invite(node, life, call, leg);
+            return true;
+        }
         let incoming = row.role == LegRole::Caller && row.target.is_none();
         let far = row.checkpoint.as_deref().and_then(far_of);
         let answered = row.seen == ObservedLegState::Answered;
@@ -447,12 +455,16 @@ impl World {
         let Some(target) = row.target.clone() else {
             return;
         };
-        let far = self.new_callee(&target.uri, call.address, (leg, call.epoch));
+        let epoch = row.continued_epoch().unwrap_or(call.epoch);
+        let far = self
+            .invited_callee(leg, epoch)
+            .or_else(|| self.new_callee(&target.uri, call.address, (leg, epoch)));
         let failover = {
             let Some(own) = self.life(node, life) else {
                 return;
             };
-            let entry = Entry::new(call.id, far, call.epoch, false);
+            let mut entry = Entry::new(call.id, far, call.epoch, false);
+            entry.invite_epoch = epoch;
             own.legs.insert(leg, entry);
             let patience = own.state.read().trunk_timeout(call, row);
             patience.map(|patience| patience.next_ms)
@@ -460,7 +472,7 @@ impl World {
         if far.is_none() {
             return self.report(node, life, leg, ended(Cause::UNKNOWN_NUMBER));
         }
-        self.say(node, life, leg, FromExchange::Invite(call.epoch));
+        self.say(node, life, leg, FromExchange::Invite(epoch));
         self.duty_after(PATIENCE, (node, life), leg, Duty::Unanswered);
         if let Some(patience) = failover {
             self.duty_after(patience, (node, life), leg, Duty::Silent);
@@ -520,7 +532,7 @@ impl World {
             // A caller who has not acknowledged our 200 gets the BYE only after the ACK (RFC 3261
             // §15).
         } else {
-            self.say(node, life, leg, FromExchange::Cancel(entry.epoch));
+            self.say(node, life, leg, FromExchange::Cancel(entry.invite_epoch));
         }
     }
 

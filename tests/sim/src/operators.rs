@@ -77,6 +77,9 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
     if let Some(report) = crate::zones::report(&world.plan, state) {
         return Some(report);
     }
+    if world.plan.originates && !world.calm && world.chance.once_in(700) {
+        return Some(crate::call_control::originate(world));
+    }
     let agents: Vec<_> = state.agents.values().collect();
     let agent = world.chance.pick(&agents).map(|row| (*row).clone())?;
     if agent.paused.is_some() || agent.manual_wrap_up.is_some() || !agent.signed_in {

@@ -280,6 +280,12 @@ impl World {
         }
     }
 
+    /// The far end that takes an INVITE with this leg and epoch for a retransmission.
+    pub fn invited_callee(&self, leg: LegId, epoch: u32) -> Option<u64> {
+        let number = *self.far_of.get(&leg)?;
+        (self.fars.get(&number)?.invited_under == epoch).then_some(number)
+    }
+
     /// The far end of a leg that is to ring; `None` if no phone has that address.
     pub fn new_callee(
         &mut self,
@@ -380,6 +386,8 @@ impl World {
                 far.epoch = far.epoch.max(epoch);
                 if !known {
                     self.rung(number);
+                } else if far.progress == Progress::Ringing {
+                    self.send(number, FromPhone::Ringing, 0);
                 }
             }
             FromExchange::Trying => self.may_take_back(number),

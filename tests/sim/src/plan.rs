@@ -25,6 +25,8 @@ pub struct Plan {
     pub zones: bool,
     /// Called phones lose their dialogs in a failover, and are redialled.
     pub loses_dialogs: bool,
+    /// Operators mostly originate calls.
+    pub originates: bool,
     /// How many of a thousand messages between phones and exchange are lost at the first attempt.
     pub lost: u64,
     /// Log entries that are kept. A node that is further behind gets a snapshot.
@@ -83,6 +85,7 @@ impl Plan {
             apply_faults: seed.is_multiple_of(3),
             zones: seed.is_multiple_of(5),
             loses_dialogs: seed % 16 == 7,
+            originates: false,
             lost: *chance.pick(&[0, 10, 50, 150]).unwrap_or(&0),
             log_kept: chance.span(20, 2_000),
             agents: chance.within(2, 10),

@@ -7,8 +7,9 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 use strowger_tests::api::Api;
+use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::carrier::answer;
-use strowger_tests::cluster::Cluster;
+use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::message::{Message, description};
 use strowger_tests::poll::eventually;
 
@@ -27,8 +28,12 @@ route = [{ prefix = "9", strip = 1, trunk = "out" }]
 #[derive(Default)]
 struct FarSide {
     answers: bool,
-    /// Call-IDs by called number.
-    calls: BTreeMap<String, BTreeSet<String>>,
+    /// The Call-IDs and branches of initial INVITEs, by called number.
+    calls: BTreeMap<String, BTreeSet<(String, Option<String>)>>,
+    /// Call-IDs that had an ACK.
+    acked: BTreeSet<String>,
+    /// Call-IDs that had a re-INVITE.
+    reinvited: BTreeSet<String>,
 }
 
 fn far_side(address: &str, answers: bool) -> Arc<Mutex<FarSide>> {
@@ -46,27 +51,42 @@ fn far_side(address: &str, answers: bool) -> Arc<Mutex<FarSide>> {
         let respond = |request: &Message, status: u16, to: SocketAddr| {
             let mut response =
                 answer(request, status).with("Contact", format!("<sip:far@{address}>"));
-            if status == 200 && request.method() == Some("INVITE") {
+            if status == 200 && !request.body.is_empty() {
                 response = response.with_sdp(description(address.ip(), 40_000, "sendrecv", 1));
             }
             // The node may be dead.
             let _ = socket.send_to(&response.bytes(), to);
         };
-        let (mut buffer, mut ringing) = (vec![0; 65_535], BTreeMap::new());
+        let mut buffer = vec![0; 65_535];
+        let mut ringing: BTreeMap<String, (Message, SocketAddr)> = BTreeMap::new();
         while let Some(shared) = weak.upgrade() {
             let received = socket.recv_from(&mut buffer).ok();
             let mut side = shared.lock().expect("no panic");
             if let Some((length, from)) = received
-                && let Some(request) = Message::parse(&buffer[..length])
+                && let Some(mut request) = Message::parse(&buffer[..length])
             {
                 match request.method() {
-                    None | Some("ACK") => {}
+                    None => {}
+                    Some("ACK") => {
+                        side.acked.insert(request.call_id());
+                    }
+                    Some("INVITE") if request.tag("To").is_some() => {
+                        side.reinvited.insert(request.call_id());
+                        respond(&request, 200, from);
+                    }
                     Some("INVITE") => {
                         side.calls
                             .entry(request.user("To"))
                             .or_default()
-                            .insert(request.call_id());
+                            .insert((request.call_id(), request.branch()));
                         respond(&request, 180, from);
+                        // As after a reliable 183 to the former owner, the 200 of a continued leg has no SDP.
+                        if ringing
+                            .get(&request.call_id())
+                            .is_some_and(|(first, _)| first.body != request.body)
+                        {
+                            request.body.clear();
+                        }
                         ringing.insert(request.call_id(), (request, from));
                     }
                     Some(_) => {
@@ -93,7 +113,8 @@ fn dial(nodes: &[Api], first: usize, customer: usize) -> (String, Option<Duratio
         (1000 + customer % BURST).to_string(),
         format!("9030555{customer:04}"),
     );
-    let body = json!({"id": "click", "type": "call_dial", "extension": extension, "to": to});
+    let body = json!({"id": "click", "type": "call_dial", "extension": extension, "to": to,
+        "customer_first": customer.is_multiple_of(5)});
     let (mut nodes, mut failed_at) = (nodes.iter().cycle().skip(first), None);
     let response = eventually(SOON, "a node responds", || {
         let response = nodes
@@ -112,22 +133,26 @@ fn dial(nodes: &[Api], first: usize, customer: usize) -> (String, Option<Duratio
     (call.to_owned(), failed_at.as_ref().map(Instant::elapsed))
 }
 
-/// The agents answer after the failover, because a leg that rings when its node dies is cancelled and redialled.
+fn start_cluster() -> Cluster {
+    Cluster::start_with("dials.toml", |folder| {
+        std::fs::write(folder.join("dials.toml"), SITE).expect("writable")
+    })
+}
+
+/// Each kill waits for 0 to 20 customers to ring. They answer while the calls fail over.
 #[test]
 #[ignore = "make test-long PART=failover"]
 fn a_thousand_retried_dials_ring_once_each() {
-    let mut cluster = Cluster::start_with("dials.toml", |folder| {
-        std::fs::write(folder.join("dials.toml"), SITE).expect("writable")
-    });
-    let (agents, carrier) = (
-        far_side("127.0.0.60:5080", false),
-        far_side("127.0.0.50:5070", true),
+    let mut cluster = start_cluster();
+    let (_agents, carrier) = (
+        far_side("127.0.0.60:5080", true),
+        far_side("127.0.0.50:5070", false),
     );
     let mut retries = Vec::new();
     for round in 0..ROUNDS {
         let (nodes, victim) = (cluster.apis(), round % 3);
         let (sender, results) = mpsc::channel();
-        agents.lock().expect("no panic").answers = false;
+        carrier.lock().expect("no panic").answers = false;
         for slot in 0..BURST {
             let (nodes, sender, customer) = (nodes.clone(), sender.clone(), round * BURST + slot);
             std::thread::spawn(move || {
@@ -140,12 +165,15 @@ fn a_thousand_retried_dials_ring_once_each() {
         }
         drop(sender);
         let mut dialled = vec![results.recv().expect("a response")];
+        eventually(SOON, "customers ring", || {
+            (carrier.lock().ok()?.calls.len() >= round * BURST + round % 5 * 5).then_some(())
+        });
         cluster.kill(victim as u64 + 1);
         dialled.extend(results);
         assert_eq!(dialled.len(), BURST);
-        agents.lock().expect("no panic").answers = true;
-        eventually(SOON, "every customer is rung", || {
-            (carrier.lock().ok()?.calls.len() == (round + 1) * BURST).then_some(())
+        carrier.lock().expect("no panic").answers = true;
+        eventually(SOON, "every customer is connected", || {
+            (carrier.lock().ok()?.acked.len() >= (round + 1) * BURST).then_some(())
         });
         let survivor = &nodes[(victim + 1) % 3];
         for (customer, (call, retry)) in dialled {
@@ -170,6 +198,9 @@ fn a_thousand_retried_dials_ring_once_each() {
         .filter(|(_, calls)| calls.len() > 1)
         .collect();
     assert!(twice.is_empty(), "{twice:?}");
+    assert_eq!(carrier.calls.len(), ROUNDS * BURST);
+    let continued = carrier.reinvited.len();
+    assert!(continued >= ROUNDS, "only {continued} legs were continued");
     assert!(
         retries.len() >= ROUNDS,
         "only {} requests were retried",
@@ -178,9 +209,80 @@ fn a_thousand_retried_dials_ring_once_each() {
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
     retries.sort();
     println!(
-        "{} retried dials: median {:?}, maximum {:?}",
+        "{continued} continued legs; {} retried dials: median {:?}, maximum {:?}",
         retries.len(),
         retries[retries.len() / 2],
         retries.last()
     );
+}
+
+fn baresip(host: u8, port: u16, user: &str, tone_hz: u32, answers: bool) -> Baresip {
+    Baresip::start(&Account {
+        address: [127, 0, 0, host].into(),
+        port,
+        server: None,
+        user,
+        password: "",
+        transport: "udp",
+        tone_hz,
+        answers,
+    })
+}
+
+/// Kills the owner of the only call, and restarts it once the call has moved.
+fn fail_over(cluster: &mut Cluster) {
+    let owner =
+        |cluster: &Cluster| node_number(&cluster.any_api().list("/v1/calls")?.first()?["node"]);
+    let victim = eventually(SOON, "the call has an owner", || owner(cluster));
+    cluster.kill(victim);
+    eventually(SOON, "the call moves", || {
+        owner(cluster).filter(|node| *node != victim)
+    });
+    cluster.restart(victim);
+}
+
+fn hear_each_other(agent: &Baresip, customer: &Baresip) {
+    let before = (agent.tenths_of(620), customer.tenths_of(440));
+    eventually(SOON, "audio flows both ways", || {
+        (agent.tenths_of(620) >= before.0 + 10 && customer.tenths_of(440) >= before.1 + 10)
+            .then_some(())
+    });
+}
+
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn baresip_rings_once_across_two_failovers() {
+    let mut cluster = start_cluster();
+    for (customer_first, answers) in [(false, true), (true, true), (false, false)] {
+        let agent = baresip(60, 5080, "1000", 440, true);
+        let mut customer = baresip(50, 5070, "0305550000", 620, false);
+        let dial = json!({"id": "click", "type": "call_dial", "extension": "1000", "to": "90305550000",
+            "customer_first": customer_first});
+        let placed = cluster
+            .any_api()
+            .post("/v1/commands", &dial)
+            .expect("a response");
+        assert!(customer.wait_for("CALL_INCOMING", SOON), "{}", placed.text);
+        fail_over(&mut cluster);
+        fail_over(&mut cluster);
+        if answers {
+            customer.command("accept", "");
+            hear_each_other(&agent, &customer);
+            fail_over(&mut cluster);
+            hear_each_other(&agent, &customer);
+        }
+        let events = customer.events();
+        let count = |kind: &str| events.iter().filter(|event| *event == kind).count();
+        assert_eq!((count("CALL_INCOMING"), count("CALL_CLOSED")), (1, 0));
+        let hangup = json!({"id": "end", "type": "call_hangup", "call": placed.json["call"]});
+        cluster
+            .any_api()
+            .post("/v1/commands", &hangup)
+            .expect("a response");
+        assert!(customer.wait_for("CALL_CLOSED", SOON));
+        eventually(SOON, "the call ends", || {
+            cluster.any_api().list("/v1/calls").filter(Vec::is_empty)
+        });
+    }
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -136,7 +136,7 @@ pub struct CallObserved {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// Resume a leg that another owner has left: an unanswered caller, or a dialog. Or take one that
-    /// rings from another call of this node.
+    /// rings from another call of this node, or continue the INVITE of a former owner.
     Resume(LegId),
     /// Send an INVITE for an outgoing leg.
     Invite(LegId),
@@ -191,7 +191,7 @@ pub fn reconcile_plan(row: Option<&CallRow>, observed: &CallObserved) -> Vec<Eff
     // A node can send from the call's address once it has resumed the caller's leg, or called the
     // caller itself.
     let taken_up = !row.moved
-        || row.is_originating()
+        || row.is_ringing_first_party()
         || row.caller().is_none_or(|caller| {
             let seen = observed.legs.get(&caller.id);
             seen.is_some_and(|seen| seen.known || seen.phase > LegPhase::Fresh)
@@ -247,9 +247,15 @@ fn leg_step(
                 && leg.is_live()
                 && (incoming
                     || leg.seen == ObservedLegState::Answered
-                    || leg.rings_from_other_call()) =>
+                    || leg.has_inherited_invite()) =>
         {
             Some(Effect::Resume(leg.id))
+        }
+        // The former owner has reported its end, after this one had retransmitted the INVITE.
+        (_, LegPhase::Calling | LegPhase::Alerting | LegPhase::Proposed)
+            if leg.invite_epoch.is_some() && !leg.is_live() =>
+        {
+            Some(Effect::End(leg.id, Cause::NORMAL))
         }
         // This includes a leg that was never sent: the call actor then reports that it has ended.
         (DesiredLegState::End(cause), _) if leg.is_live() => Some(Effect::End(leg.id, cause)),

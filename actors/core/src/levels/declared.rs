@@ -57,6 +57,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("CampaignSpec.has_default_delays", 3),
     ("CampaignSpec.pop", 3),
     ("CampaignSpec.redial", 3),
+    ("LegRow.invite_epoch", 3),
     ("LegRow.is_unsent", 3),
     ("LegRow.recovery_until", 3),
     ("Visit.is_rescue", 3),

@@ -29,7 +29,7 @@ fn dial(world: &mut World, wish: Dial) -> Reply {
     reply
 }
 
-fn placed(world: &mut World, wish: Dial) -> CallId {
+pub fn placed(world: &mut World, wish: Dial) -> CallId {
     let reply = dial(world, wish);
     let Reply::Call { call, .. } = reply else {
         panic!("{reply:?}")
@@ -41,7 +41,7 @@ fn refused(error: ControlError) -> Reply {
     Reply::Refused(Rejection::CallControl(error))
 }
 
-fn answer_last(world: &mut World, call: CallId) {
+pub fn answer_last(world: &mut World, call: CallId) {
     world.answers(call, world.far_leg(call));
 }
 
@@ -127,7 +127,6 @@ fn unconnected_customer_first_calls_have_the_right_disposition() {
         Disposition::Busy,
         Disposition::NoAnswer,
         Disposition::Abandoned,
-        Disposition::NodeLost,
     ] {
         let mut wish = customer_first("1001");
         wish.options.timeout_ms = Some(2_000);
@@ -136,11 +135,10 @@ fn unconnected_customer_first_calls_have_the_right_disposition() {
         match expected {
             Disposition::Busy => world.ends(call, customer, Cause::BUSY),
             Disposition::NoAnswer => world.advance(2_000),
-            Disposition::Abandoned => {
+            _ => {
                 world.answers(call, customer);
                 world.ends(call, customer, Cause::NORMAL);
             }
-            _ => drop(world.node_down(world.row(call).owner.0, 1)),
         }
         assert_eq!(world.cdr(call).disposition, expected);
     }
@@ -279,7 +277,7 @@ fn dtmf_goes_to_the_connected_remote_party() {
     assert_eq!(world.row(call).dtmf.len(), 1);
 }
 
-fn click_to_dial() -> Dial {
+pub fn click_to_dial() -> Dial {
     Dial::new("1001".into(), "030123456".to_owned())
 }
 

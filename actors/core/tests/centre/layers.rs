@@ -284,6 +284,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "call/stages/bridged",
             "call/stages/missing_audio",
             "call/stages/ringing",
+            "cluster/rules/continued_invite",
             "cluster/rules/failover",
             "desktop/rules/call_control",
             "emergency/rules/preemption",

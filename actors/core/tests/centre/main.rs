@@ -32,6 +32,7 @@ mod codes;
 mod compare;
 mod conference;
 mod consult;
+mod continued_invite;
 mod conversations;
 mod crm;
 mod cti;

@@ -307,9 +307,10 @@ impl LegMachine {
             Some(place) => place,
             None if self.early.len() >= limits::FORKS_MAX => return None,
             None => {
+                let local_cseq = self.dialog.invite_cseq.max(self.cseq_floor());
                 self.early.push(EarlyDialog {
                     tag: tag.to_owned(),
-                    local_cseq: self.dialog.invite_cseq,
+                    local_cseq,
                     remote_cseq: None,
                     rseq: None,
                     is_answered: false,

@@ -4,7 +4,7 @@ use super::machine::{LegMachine, Phase, reason_headers};
 use super::redirect::Redirects;
 use super::{LegEndedBy, LegError, LegEvent, LegSink};
 use crate::credentials::Credentials;
-use crate::dialog::{Dialog, Role};
+use crate::dialog::{Dialog, Role, first_cseq};
 use crate::endpoint::{EndpointCore, OrphanBye, SUPPORTED};
 use crate::limits;
 use crate::message::{HeaderName, Method, NameAddr, Request, Response, Uri};
@@ -47,6 +47,8 @@ pub struct InviteSpec {
     /// If the far end has sent nothing at all within this time, not even a 100, it is taken to be
     /// absent: the leg ends with `Timeout`. `None` means 64·T1 (RFC 3261 §17.1.1.2).
     pub heard_within: Option<Duration>,
+    /// Our epoch, if a former owner may have sent this INVITE. Requests in its dialogs are numbered above that owner's.
+    pub resumed_epoch: Option<u32>,
 }
 
 /// An INVITE of ours that is not finished.
@@ -54,6 +56,8 @@ pub struct InviteSpec {
 pub(super) struct UacInvite {
     pub(super) request: Option<Request>,
     pub(super) cseq: u32,
+    /// Requests in its dialogs are numbered above this.
+    cseq_floor: u32,
     pub(super) had_offer: bool,
     pub(super) provisional: bool,
     pub(super) cancelled: bool,
@@ -175,6 +179,7 @@ impl LegMachine {
         let mut calling = UacInvite::new(request.clone(), !request.body.is_empty());
         calling.keeps_crossed = spec.keeps_crossed;
         calling.other_sdps = spec.other_sdps;
+        calling.cseq_floor = spec.resumed_epoch.map_or(0, first_cseq);
         self.calling = Some(calling);
         if let Some(patience) = spec.heard_within {
             self.arm(core, LegTimer::Unheard, patience);
@@ -365,6 +370,7 @@ impl LegMachine {
         let crossed = self.calling.as_ref().filter(|calling| calling.cancelled);
         let crossed = crossed.map(|calling| calling.keeps_crossed);
         let changed = self.confirm_early(response);
+        self.dialog.local_cseq = self.dialog.local_cseq.max(self.cseq_floor());
         let sdp = self.calling.as_mut();
         let sdp = sdp.and_then(|calling| calling.answer_in(response));
         let sdp = changed.or(sdp);
@@ -391,6 +397,12 @@ impl LegMachine {
             remote_tag: self.dialog.remote_tag.clone(),
             contact: self.dialog.remote_target.clone(),
         });
+    }
+
+    pub(super) fn cseq_floor(&self) -> u32 {
+        self.calling
+            .as_ref()
+            .map_or(0, |calling| calling.cseq_floor)
     }
 
     /// Sends ACK and BYE for a 2xx from a further fork (RFC 3261 §13.2.2.4).

@@ -206,6 +206,7 @@ pub fn spec(flow: Flow, sdp: Option<String>) -> strowger_sip::leg::InviteSpec {
         headers: Vec::new(),
         credentials: None,
         keeps_crossed: false,
+        resumed_epoch: None,
         heard_within: None,
     }
 }

@@ -2,10 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use crate::common::{END, SDP, Script, Side, sdp, side, side_with};
+use crate::common::{END, SDP, Script, Side, events, sdp, side, side_with, spec};
 use strowger_sip::leg::{LegEndedBy, LegEvent};
 use strowger_sip::message::{HeaderName, Message, Request, Response, response_to};
 use strowger_sip::timer::Intervals;
+use strowger_sip::transport::Flow;
 
 /// Header lines, followed by a body with this SDP.
 fn described(lines: &str, version: u32) -> String {
@@ -289,5 +290,37 @@ async fn each_phone_of_a_large_group_gets_its_prack() {
         let ringing = early(&invite, &script, (180, tag.as_str()), 1);
         script.send(ringing.to_bytes(), us.address).await;
         assert_eq!(prack(&script, &us).await.0, tag);
+    }
+}
+
+#[tokio::test]
+async fn continued_invite_keeps_its_cseq_and_later_requests_jump() {
+    for is_reliable in [true, false] {
+        let (us, script) = (patient(), Script::new().await);
+        let mut spec = spec(Flow::udp(us.address, script.address()), Some(sdp(1)));
+        spec.resumed_epoch = Some(3);
+        let (sink, mut events) = events();
+        let leg = us.endpoint.invite(spec, sink).unwrap();
+        let (invite, _) = script.request("INVITE").await;
+        assert_eq!(invite.headers.cseq().unwrap().number, 1);
+        if is_reliable {
+            let ringing = early(&invite, &script, (180, "one"), 7);
+            script.send(ringing.to_bytes(), us.address).await;
+            assert_eq!(events.next().await, LegEvent::Ringing);
+            let (_, rack, cseq) = prack(&script, &us).await;
+            assert_eq!((rack.as_str(), cseq), ("7 1 INVITE", 300_001));
+        }
+        let ok = response_to(&invite, 200, "", Some("one"));
+        script.send(ok.to_bytes(), us.address).await;
+        assert!(matches!(events.next().await, LegEvent::Answered { .. }));
+        leg.ack(None).unwrap();
+        let (ack, _) = script.request("ACK").await;
+        assert_eq!(ack.headers.cseq().unwrap().number, 1);
+        leg.reinvite(Some(sdp(2))).unwrap();
+        let (reinvite, _) = script.request("INVITE").await;
+        assert_eq!(
+            reinvite.headers.cseq().unwrap().number,
+            300_001 + u32::from(is_reliable)
+        );
     }
 }

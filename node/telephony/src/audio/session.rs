@@ -318,6 +318,16 @@ impl MediaSession {
         text
     }
 
+    /// Raises our `o=` version above any that a former owner has used in the early dialog: peers ignore an SDP whose
+    /// version they know.
+    pub fn skip_sdp_versions(&mut self) {
+        const SKIPPED: u64 = 10;
+        if let Some(Ok(mut ours)) = self.local.previous.as_deref().map(sdp::parse) {
+            ours.origin.version = ours.origin.version.saturating_add(SKIPPED);
+            self.local.previous = Some(ours.to_string());
+        }
+    }
+
     /// Our last SDP, to offer the session as it is. `None` before the far end has agreed.
     pub fn current_sdp(&self) -> Option<String> {
         self.agreed.as_ref()?;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_actors::wake::WakeHub;
+use strowger_core::call::{CallRow, Cause, LegRow};
 use strowger_core::cluster::orphaned_leg::OrphanedLegRow;
 use strowger_core::ids::LegId;
 use strowger_core::state::command::Command;
@@ -183,6 +184,15 @@ pub fn resend_cancel(shared: &Arc<Shared>, uri: &str, connection: Flow) {
     for row in rows {
         cancel(shared, &row, row.address, Some(connection));
     }
+}
+
+/// Cancels the INVITE of a former owner that this node has failed to continue.
+pub fn cancel_inherited(shared: &Arc<Shared>, call: &CallRow, leg: &LegRow) {
+    let row = shared
+        .state
+        .read()
+        .orphaned_leg_row(call, leg, Cause::NODE_LOST);
+    cancel(shared, &row, call.address, None);
 }
 
 /// Cancels an INVITE that was not answered: the way it went, or over a new `connection`. Its final answer is reported when

@@ -7,7 +7,7 @@ use strowger_actors::ports::LegEvent;
 use strowger_core::ids::LegId;
 use strowger_media::{Engine, Ringback};
 
-use super::{LegEntry, accept_sdp, optional_srtp, report_event};
+use super::{LegEntry, accept_sdp, continued_invite, optional_srtp, report_event};
 use crate::Shared;
 use crate::audio::playback::{leg_key, tone_zone};
 
@@ -37,6 +37,8 @@ impl LegEntry {
 
 /// Takes a provisional response above 100.
 pub(super) fn on_progress(shared: &Shared, leg: LegId, status: u16, sdp: Option<&str>) {
+    // Early media would go to the former owner's port, so the caller gets local ringback.
+    let sdp = sdp.filter(|_| !continued_invite::has_stale_offer(shared, leg));
     let early_media = sdp.is_some_and(|sdp| {
         optional_srtp::record_accepted_variant(shared, leg);
         accept_sdp(shared, leg, sdp).is_ok()

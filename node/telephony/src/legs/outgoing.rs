@@ -330,10 +330,12 @@ impl NodeLegs {
             .with_entry(leg, |old| old.recovery.clone())
             .flatten();
         entry.recovery.clone_from(&recovery);
+        let continued = call.leg(leg).and_then(LegRow::continued_epoch);
+        entry.has_stale_offer = continued.is_some();
         let token = LegToken {
             index: leg.index(),
             n: leg.n(),
-            epoch: call.epoch,
+            epoch: continued.unwrap_or(call.epoch),
         };
         let endpoint = shared.endpoint().ok_or(Cause::FAILURE)?;
         entry.sip_call_id = endpoint.token_key().call_id(token);
@@ -399,6 +401,7 @@ impl NodeLegs {
             other_sdps: offers.others,
             headers,
             credentials: way.credentials,
+            resumed_epoch: continued.map(|_| call.epoch),
             // A carrier charges for such an answer, so the limits have to learn of it.
             keeps_crossed: language.is_some() || matches!(role, LegRole::Trunk(..)),
             heard_within: match patience {

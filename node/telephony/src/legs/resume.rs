@@ -112,6 +112,9 @@ impl NodeLegs {
         if let Some(row) = call.leg(leg).filter(|row| row.rings_from_other_call()) {
             return self.adopt_ringing(call, row, patient);
         }
+        if let Some(row) = call.leg(leg).filter(|row| row.continued_epoch().is_some()) {
+            return self.continue_invite(call, row);
+        }
         self.discard_prewarmed(call.id);
         let resumed = self.take_fast_resumed(call, leg).unwrap_or_else(|| {
             if self.shared.legs.with_entry(leg, |entry| !entry.ended) == Some(true) {
@@ -164,7 +167,7 @@ impl NodeLegs {
 
     /// Takes a leg that rings from another call of this node into this one. False while that call may
     /// still send the INVITE, or commit the end of the leg.
-    fn adopt_ringing(&self, call: &CallRow, row: &LegRow, patient: bool) -> bool {
+    pub(super) fn adopt_ringing(&self, call: &CallRow, row: &LegRow, patient: bool) -> bool {
         let (shared, leg) = (&self.shared, row.id);
         let is_sent = shared
             .legs
@@ -281,7 +284,8 @@ impl NodeLegs {
             let (place, patient) = ((&terms, entry.far), when != ResumeTiming::Finally);
             let mut session = self.session_of(place, leg, &signalling, &said, patient)?;
             session.resume_webrtc(&shared.engine, encryption.keys);
-            if session.is_moved() {
+            // The re-INVITE of a continued leg may have been lost with its node.
+            if session.is_moved() || row.invite_epoch.is_some() {
                 entry.moved_at = Some(Instant::now());
                 moved = Some((session.rebuild_answer(), session.offer_after_move()));
             }

@@ -268,6 +268,26 @@ fn a_day_with_a_kill_every_five_minutes_leaves_nothing_behind() {
 }
 
 #[test]
+fn originated_calls_keep_ringing_across_failovers() {
+    let outcomes = run_all(1..5, |seed| Plan {
+        originates: true,
+        nodes: 3,
+        kill_every_ms: (seed < 3).then_some(8_000),
+        fault_every_ms: 8_000,
+        first_level: FEATURE_LEVEL,
+        customers: 0,
+        call_every_ms: 12_000,
+        ..brief(seed)
+    });
+    nothing_is_broken(&outcomes);
+    assert!(
+        outcomes
+            .iter()
+            .any(|outcome| outcome.counts.contains_key("continued INVITEs"))
+    );
+}
+
+#[test]
 fn callers_outlast_lost_dialogs() {
     let outcomes = run_all(1..3, |seed| Plan {
         loses_dialogs: true,

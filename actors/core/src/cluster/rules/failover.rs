@@ -3,8 +3,8 @@
 //! on at an address that another node has.
 //!
 //! Invariants: a call that goes on keeps its place, its agent, its times, the caller's leg and the
-//! answered legs; phones that only rang are rung anew, because nobody knows how far they had come;
-//! a call whose caller nobody could answer ends with the disposition `node_lost`.
+//! answered legs; phones that only rang are rung anew, because nobody knows how far they had come
+//! (but see `continued_invite`); a call whose caller nobody could answer ends as `node_lost`.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -198,7 +198,10 @@ impl State {
 
     /// Where a call goes on; `None` when nobody can go on with it.
     fn successor(&self, id: CallId) -> Option<Anchor> {
-        let call = self.calls.get(&id).filter(|call| self.can_go_on(call))?;
+        // A drain waits for a ringing customer-first call, so `can_go_on` excludes it.
+        let survives =
+            |call: &&CallRow| self.can_go_on(call) || self.continuable_leg(call).is_some();
+        let call = self.calls.get(&id).filter(survives)?;
         let row = self.addresses.get(&call.address);
         let anchor = row.and_then(|row| Some((row.address, row.epoch, row.holder?)));
         anchor.or_else(|| {
@@ -260,10 +263,19 @@ impl State {
     }
 
     fn move_call(&mut self, id: CallId, anchor: Anchor) {
-        let rung = self.ring_no_more(id);
+        let continued = self
+            .calls
+            .get(&id)
+            .filter(|call| call.address == anchor.0)
+            .and_then(|call| self.continuable_leg(call));
+        let rung = self.ring_no_more(id, continued);
         let Some(call) = self.calls.get_mut(&id) else {
             return;
         };
+        let epoch = call.epoch;
+        if let Some(leg) = continued.and_then(|leg| call.leg_mut(leg)) {
+            leg.invite_epoch.get_or_insert(epoch);
+        }
         call.move_to(anchor);
         self.moved.insert(id);
         // A call that waits for `cps_out` is dialled at its deadline.
@@ -276,6 +288,9 @@ impl State {
         ];
         self.event("call.moved", id, fields);
         self.prune_monitors(id);
+        if continued.is_some() {
+            return;
+        }
         if rings {
             self.ring_anew(id, tenant, &rung);
         } else {
@@ -285,10 +300,12 @@ impl State {
 
     /// Gives up the outgoing legs that nobody has answered: they become orphaned legs, whose far
     /// ends the new owner tells. Offers are taken back and count for nothing. Returns the parties
-    /// that rang.
-    fn ring_no_more(&mut self, id: CallId) -> Vec<Rung> {
+    /// that rang. The `continued` leg is left alone.
+    fn ring_no_more(&mut self, id: CallId, continued: Option<LegId>) -> Vec<Rung> {
         let now = self.meta.now;
-        let ours = |leg: &&LegRow| leg.target.is_some() && leg.seen == ObservedLegState::Fresh;
+        let ours = |leg: &&LegRow| {
+            leg.target.is_some() && leg.seen == ObservedLegState::Fresh && Some(leg.id) != continued
+        };
         let has_any = |call: &&CallRow| call.legs.iter().any(|leg| ours(&leg));
         let Some(call) = self.calls.get(&id).filter(has_any).cloned() else {
             return Vec::new();

@@ -2,6 +2,7 @@
 
 pub(crate) mod addresses;
 pub(crate) mod clock;
+mod continued_invite;
 pub(crate) mod failback;
 pub(crate) mod failover;
 pub(crate) mod groups;

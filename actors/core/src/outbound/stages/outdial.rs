@@ -7,10 +7,21 @@ use crate::call::{CallRow, Caller, Cause, DesiredLegState, Disposition, LegRow};
 use crate::call_state::CallState;
 use crate::ids::{CallId, LegId};
 use crate::state::State;
+use crate::time::TimeMs;
 
 impl From<Outdial> for Stage {
     fn from(outdial: Outdial) -> Self {
         Self::Outdial(outdial)
+    }
+}
+
+impl CallRow {
+    /// The ring timeout of a call in this stage.
+    pub(crate) fn outdial_until(&self) -> Option<TimeMs> {
+        match &self.stage {
+            Stage::Outdial(stage) => Some(stage.until),
+            _ => None,
+        }
     }
 }
 
@@ -23,7 +34,7 @@ impl StageHandler for Outdial {
         Audio::Silence
     }
 
-    /// The callee would be rung a second time.
+    /// The callee would be rung a second time, unless the INVITE is continued (`continuable_leg`).
     fn survives_failover(&self, _call: &CallRow) -> bool {
         false
     }

@@ -139,6 +139,10 @@ impl State {
         } else {
             (spec.failover_ms, limits::TRUNK_SILENT_MS)
         };
+        let least = leg
+            .continued_epoch()
+            .map_or(0, |_| limits::CONTINUED_INVITE_MS);
+        let (next_ms, end_ms) = (next_ms.max(least), end_ms.max(least));
         Some(TrunkTimeout {
             next_ms,
             // An emergency call is never given up for want of another way.
@@ -465,6 +469,14 @@ impl State {
     /// Keeps one leg as an orphaned leg. Its far end is told `cause`, unless the leg was to end
     /// with another one already.
     pub(crate) fn orphan_leg(&mut self, call: &CallRow, leg: &LegRow, cause: Cause) {
+        let row = self.orphaned_leg_row(call, leg, cause);
+        let until = row.until;
+        self.orphaned_legs.insert(row);
+        self.set_deadline(until, Deadline::Leftover(leg.id));
+    }
+
+    /// What it takes to end a leg without its owner.
+    pub fn orphaned_leg_row(&self, call: &CallRow, leg: &LegRow, cause: Cause) -> OrphanedLegRow {
         let until = self.meta.now.plus(limits::ORPHANED_LEG_MS);
         // A CANCEL has to match the INVITE, which another call may have sent.
         let (address, epoch) = if leg.rings_from_other_call() {
@@ -472,12 +484,12 @@ impl State {
         } else {
             (call.address, call.epoch.saturating_add(leg.epochs))
         };
-        let row = OrphanedLegRow {
+        OrphanedLegRow {
             leg: leg.id,
             call: call.id,
             tenant: call.tenant.clone(),
             address,
-            epoch,
+            epoch: leg.continued_epoch().unwrap_or(epoch),
             trunk: Self::trunk_of(call, leg).map(|(_, name)| name),
             from: self.presented_caller_id(call, leg.transport_role()),
             target: leg.target.clone(),
@@ -487,9 +499,7 @@ impl State {
                 DesiredLegState::Alert | DesiredLegState::Answer => cause,
             },
             until,
-        };
-        self.orphaned_legs.insert(row);
-        self.set_deadline(until, Deadline::Leftover(leg.id));
+        }
     }
 
     /// Says what is broken about channels: those held must be those of live legs and orphaned legs,

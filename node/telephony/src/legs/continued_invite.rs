@@ -1,0 +1,69 @@
+//! Trunk legs that keep ringing across a failover.
+//!
+//! The INVITE is sent with the former owner's Call-ID, tag, CSeq and branch. A carrier that has it repeats its last
+//! response (RFC 3261 §17.2.1) and ignores the new SDP offer, so a re-INVITE follows the ACK.
+
+use std::time::Instant;
+
+use strowger_core::call::{CallRow, LegRow};
+use strowger_core::ids::LegId;
+
+use super::{NodeLegs, resume};
+use crate::Shared;
+use crate::failover::orphaned_legs;
+
+impl NodeLegs {
+    /// Retransmits the INVITE, also that of a leg that is to end: its CANCEL needs the transaction. False until the
+    /// service address is bound.
+    pub(super) fn continue_invite(&self, call: &CallRow, row: &LegRow) -> bool {
+        let (shared, leg) = (&self.shared, row.id);
+        if shared.legs.sip_leg(leg).is_some() {
+            // The call's actor has restarted.
+            return self.adopt_ringing(call, row, false);
+        }
+        let route = row
+            .target
+            .as_ref()
+            .and_then(|target| self.invite_route(call, leg, target).ok());
+        let face = route.map_or(call.address, |(_, flow)| {
+            shared.address_facing(call.address, &flow)
+        });
+        if !self.is_bound(face) {
+            return false;
+        }
+        self.send_invite(call, leg);
+        if shared.legs.sip_leg(leg).is_none() {
+            orphaned_legs::cancel_inherited(shared, call, row);
+        }
+        true
+    }
+}
+
+/// True while the carrier may hold the former owner's SDP offer.
+pub(super) fn has_stale_offer(shared: &Shared, leg: LegId) -> bool {
+    shared.legs.with_entry(leg, |entry| entry.has_stale_offer) == Some(true)
+}
+
+/// Prepares the re-INVITE of a continued leg that has answered. False for any other leg.
+pub(super) fn on_answered(shared: &Shared, leg: LegId) -> bool {
+    let prepared = shared.legs.with_entry(leg, |entry| {
+        if entry.has_stale_offer
+            && let Some(session) = &mut entry.session
+        {
+            session.skip_sdp_versions();
+            entry.moved_at = Some(Instant::now());
+        }
+        entry.has_stale_offer
+    });
+    prepared == Some(true)
+}
+
+/// Sends that re-INVITE.
+pub(super) fn on_ack_sent(shared: &Shared, leg: LegId) {
+    let is_due = shared.legs.with_entry(leg, |entry| {
+        entry.answered && std::mem::take(&mut entry.has_stale_offer)
+    });
+    if is_due == Some(true) {
+        resume::reinvite_if_moved(shared, leg);
+    }
+}
