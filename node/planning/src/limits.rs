@@ -35,3 +35,6 @@ pub const ACTIVITY_CHARS_MAX: usize = 40;
 
 /// Calls, or agent periods, in an Asterisk log. They are held in memory.
 pub const LOG_CALLS_MAX: usize = 5_000_000;
+
+/// Lines of a `queue_log`, which are sorted in memory at about 100 bytes each.
+pub const LOG_LINES_MAX: usize = 15_000_000;

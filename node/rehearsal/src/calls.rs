@@ -110,6 +110,7 @@ pub fn schema() -> Schema {
         Field::new("trunk", ""),
         Field::new("transfer_to", "transferred_to"),
         Field::new("transfers", "transferred"),
+        Field::new("call_id", "call uniqueid"),
         Field::new("direction", ""),
         Field::new("answered_by", ""),
         Field::new("callback", "callback_of"),
@@ -133,13 +134,19 @@ pub fn read(table: &Table, clock: &Clock, day: Date) -> Result<CallList, Error> 
     }
     refuse_serial_dates(table)?;
     let (mut list, mut known) = (CallList::default(), BTreeMap::new());
+    let mut seen = BTreeSet::new();
     for row in table.rows() {
         let row = row?;
         if let Some(error) = &row.error {
             return Err(Error::new(error.as_str(), "correct or remove the row").at(row.line));
         }
         let cells = Cells { table, row: &row };
-        if let Some(reason) = cells.skip_reason() {
+        // Exports may overlap. Without an id, equal rows may be different calls.
+        let identity =
+            ["call_id", "date", "start", "second", "queue"].map(|field| cells.text(field));
+        let is_duplicate = !is_placeholder(cells.text("call_id"))
+            && !seen.insert(*blake3::hash(identity.join("\n").as_bytes()).as_bytes());
+        if let Some(reason) = cells.skip_reason().or(is_duplicate.then_some("duplicate")) {
             *list.skipped.entry(reason).or_default() += 1;
             continue;
         }

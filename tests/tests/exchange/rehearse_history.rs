@@ -134,3 +134,12 @@ fn recorded_transfers_get_a_warning() {
         assert!(warnings.contains(warning), "{warnings}");
     }
 }
+
+#[test]
+fn overlapping_exports_play_each_call_once() {
+    let files = Rehearsal::of_queue(1, 0, []);
+    files.write("calls.csv", &"Started,Call\n09:00,c1\n09:00,c2\n".repeat(2));
+    let input = &files.report("--runs 4")["input"];
+    assert_eq!(input["calls"], 2);
+    assert_eq!(input["skipped"]["duplicate"], 2);
+}

@@ -128,7 +128,7 @@ pub(super) fn read(
     zone: &TimeZone,
 ) -> Result<CallLog, Error> {
     let mut log = CallLog::default();
-    let mut known: BTreeMap<String, usize> = BTreeMap::new();
+    let mut known: BTreeMap<(String, i64), usize> = BTreeMap::new();
     let mut order: Option<DateOrder> = None;
     let titles = table.head().filter(|row| row.line < layout.first.line);
     log.note(titles.count(), SKIPPED_TITLES);
@@ -150,14 +150,20 @@ pub(super) fn read(
             .or_else(|| instant(&date::normalize(start, order?)?, zone))
             .ok_or_else(|| invalid(&row, "start", start, "2027-03-01 09:00:15"))?;
         let row = layout.parse(&row)?;
-        let same = known.get(&row.key).copied().filter(|index| {
+        // Rotated files may overlap or be out of order, so the channel's latest call may be the wrong one.
+        let until = (row.key.clone(), at.as_second() + ROW_GAP_S);
+        let nearest = known
+            .range(..=until)
+            .next_back()
+            .filter(|((key, _), _)| *key == row.key);
+        let same = nearest.map(|(_, index)| *index).filter(|index| {
             let call = &log.calls[*index];
             (at.as_second() - call.at.as_second()).abs() <= call.wait_s.unwrap_or(0) + ROW_GAP_S
         });
         let index = same.unwrap_or(log.calls.len());
         if same.is_none() {
             check_size(index)?;
-            known.insert(row.key.clone(), index);
+            known.insert((row.key.clone(), at.as_second()), index);
             log.calls.push(LoggedCall {
                 at,
                 queue: row.queue.clone().unwrap_or_default(),

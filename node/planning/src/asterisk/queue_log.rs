@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use strowger_table::cell::excerpt;
-use strowger_table::{Error, RawTable, Row};
+use strowger_table::{Error, RawTable};
 
 use super::{CallLog, CallResult, LoggedCall, SKIPPED_TITLES, check_size, seconds};
+use crate::limits;
 
 struct Entry<'t> {
     at: Timestamp,
@@ -20,7 +21,7 @@ struct Entry<'t> {
 /// Other tables may begin with a number too, so an edited log must show one of Asterisk's own events.
 pub(super) fn detect(table: &RawTable) -> bool {
     table.head().enumerate().any(|(index, row)| {
-        parse(&row).is_some_and(|entry| {
+        parse(&row.cells.join("|")).is_some_and(|entry| {
             (index == 0 && table.separator() == Some('|'))
                 || matches!(
                     entry.event,
@@ -30,8 +31,8 @@ pub(super) fn detect(table: &RawTable) -> bool {
     })
 }
 
-fn parse(row: &Row) -> Option<Entry<'_>> {
-    let mut fields = row.cells.iter().map(String::as_str);
+fn parse(text: &str) -> Option<Entry<'_>> {
+    let mut fields = text.split('|');
     let entry = Entry {
         at: Timestamp::from_second(fields.next()?.split('.').next()?.parse().ok()?).ok()?,
         call: fields.next()?,
@@ -67,22 +68,20 @@ struct LogReader {
 pub(super) fn read(table: &RawTable) -> Result<CallLog, Error> {
     let (mut reader, mut first, mut last) =
         (LogReader::default(), None::<Timestamp>, Timestamp::MIN);
-    let mut titles = 0;
-    for row in table.rows() {
-        let row = row?;
-        let Some(entry) = parse(&row) else {
-            if first.is_none() {
-                titles += 1;
-                continue;
-            }
-            let what = format!(
-                "invalid queue_log line \"{}\"",
-                excerpt(&row.cells.join("|"))
-            );
-            return Err(Error::new(what, "correct or remove the line").at(row.line));
-        };
-        last = last.max(entry.at);
-        reader.follow_call(&entry);
+    let lines = sorted_lines(table, &mut reader.log)?;
+    let (mut this_second, mut duplicates) = (BTreeSet::<&str>::new(), 0);
+    for (_, text) in &lines {
+        let Some(entry) = parse(text) else { continue };
+        if entry.at != last {
+            this_second.clear();
+        }
+        last = entry.at;
+        if this_second.insert(text.as_str()) {
+            reader.follow_call(&entry);
+        } else {
+            duplicates += usize::from(entry.event == "ENTERQUEUE");
+        }
+        // A member may pause twice in a second, and repeating that second changes nothing.
         reader.follow_member(&entry, *first.get_or_insert(entry.at));
         check_size(
             reader
@@ -98,10 +97,35 @@ pub(super) fn read(table: &RawTable) -> Result<CallLog, Error> {
             .extend(member.available_since.map(|since| (name, since, last)));
     }
     log.is_utc = true;
-    log.note(titles, SKIPPED_TITLES);
+    log.note(duplicates, "duplicate calls are counted once");
     log.note(reader.orphans, "calls without ENTERQUEUE are left out");
     log.note(reader.open.len(), "calls whose end is not in the log");
     Ok(log)
+}
+
+/// The valid lines by time, since rotated logs may be concatenated in any order, and may overlap.
+fn sorted_lines(table: &RawTable, log: &mut CallLog) -> Result<Vec<(i64, String)>, Error> {
+    let (mut lines, mut titles) = (Vec::<(i64, String)>::new(), 0);
+    for row in table.rows() {
+        let row = row?;
+        let text = row.cells.join("|");
+        let second = parse(&text).map(|entry| entry.at.as_second());
+        match second {
+            _ if lines.len() == limits::LOG_LINES_MAX => {
+                let what = format!("more than {} lines", limits::LOG_LINES_MAX);
+                return Err(Error::new(what, "use a shorter period"));
+            }
+            Some(second) => lines.push((second, text)),
+            None if lines.is_empty() => titles += 1,
+            None => {
+                let what = format!("invalid queue_log line \"{}\"", excerpt(&text));
+                return Err(Error::new(what, "correct or remove the line").at(row.line));
+            }
+        }
+    }
+    log.note(titles, SKIPPED_TITLES);
+    lines.sort_by_key(|(second, _)| *second);
+    Ok(lines)
 }
 
 impl LogReader {

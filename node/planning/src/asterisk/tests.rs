@@ -90,3 +90,20 @@ fn logs_saved_by_editors_and_spreadsheets_give_the_same_calls() {
     let error = read(&MASTER.replace("2027-01-15", "1/2/2027")).expect_err("ambiguous");
     assert!(error.next.contains("--date-order"), "{error}");
 }
+
+#[test]
+fn rotated_logs_may_overlap_and_be_in_any_order() {
+    let log = |text: &str| read(text).expect("valid").expect("a log");
+    let (older, newer) = QUEUE_LOG.split_at(QUEUE_LOG.find("1800000030").expect("a line"));
+    for text in [
+        format!("{newer}{older}"),
+        format!("{older}{QUEUE_LOG}"),
+        QUEUE_LOG.repeat(2),
+    ] {
+        assert_eq!(log(&text).calls, log(QUEUE_LOG).calls);
+        assert_eq!(log(&text).presence, log(QUEUE_LOG).presence);
+    }
+    let two_days = format!("{MASTER}{}", MASTER.replace("01-15", "01-16"));
+    assert_eq!(log(&two_days).calls.len(), 4);
+    assert_eq!(log(&two_days.repeat(2)).calls, log(&two_days).calls);
+}
