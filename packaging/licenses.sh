@@ -51,9 +51,9 @@ END
 # Libraries that only help to build are not in the programs.
 host=$(rustc -vV | sed -n 's/^host: //p')
 cargo tree --locked --package strowger-node --package strowger --edges normal,no-proc-macro \
-    --target "$host" --prefix none --no-dedupe --format '{p}|{l}' >"$work/tree"
-# Packages with a path are ours.
-grep -v '^$\| (/' "$work/tree" | sort -u >"$work/list"
+    --target "$host" --prefix none --format '{p}|{l}' >"$work/tree"
+# Packages with a path are ours, and `(*)` marks a repetition.
+grep -v '^$\| (/' "$work/tree" | sed 's/ (\*)$//' | sort -u >"$work/list"
 [ -s "$work/list" ] || fail "cargo names no libraries"
 
 # One line for each text: its hash, the library, the file.
