@@ -10,8 +10,8 @@ use clap::{Arg, Command};
 /// Hidden synonyms of the standard verbs.
 const SYNONYMS: [(&str, &str); 3] = [("add", "create"), ("set", "edit"), ("remove", "delete")];
 
-/// Applies the rules to a command and its subcommands.
-pub fn apply(command: Command) -> Command {
+/// Applies the rules to a command, and to the subtrees of the subcommands that `is_needed` selects.
+pub fn apply(command: Command, is_needed: &dyn Fn(&Command) -> bool) -> Command {
     let has_limit = option(&command, "limit").is_some();
     let free: Vec<_> = SYNONYMS
         .into_iter()
@@ -19,10 +19,15 @@ pub fn apply(command: Command) -> Command {
         .collect();
     let noun = command.get_name().to_owned();
     period::add_options(command.mut_args(|arg| respell(arg, has_limit))).mut_subcommands(|verb| {
+        if !is_needed(&verb) {
+            return verb;
+        }
         let synonym = free.iter().find(|(name, _)| verb.get_name() == *name);
         reason::add_option(
             &noun,
-            apply(verb.aliases(synonym.map(|(_, synonym)| *synonym))),
+            apply(verb.aliases(synonym.map(|(_, synonym)| *synonym)), &|_| {
+                true
+            }),
         )
     })
 }

@@ -1,5 +1,6 @@
 //! Groups the commands of `strowger --help` by task.
 
+use std::ffi::OsString;
 use std::fmt::Write as _;
 
 use clap::CommandFactory;
@@ -33,9 +34,23 @@ const GROUPS: [(&str, &str); 9] = [
     ),
 ];
 
-/// The argument parser. Shell completion and the man page read the block from `Commands:` to the next blank line.
+/// The parser of every command line.
+#[cfg(test)]
 pub fn command() -> clap::Command {
-    let command = super::grammar::apply(Args::command());
+    build(&|_| true)
+}
+
+/// The parser of one command line. To start faster, it applies the grammar only to the commands that the line names.
+pub fn command_for(line: &[OsString]) -> clap::Command {
+    build(&|noun| {
+        let mut names = noun.get_all_aliases().chain([noun.get_name()]);
+        names.any(|name| line.iter().any(|word| word.to_str() == Some(name)))
+    })
+}
+
+/// Shell completion and the man page read the help from `Commands:` to the next blank line.
+fn build(is_needed: &dyn Fn(&clap::Command) -> bool) -> clap::Command {
+    let command = super::grammar::apply(Args::command(), is_needed);
     let mut list = String::new();
     for (title, names) in GROUPS {
         let _ = writeln!(list, " {title}:");

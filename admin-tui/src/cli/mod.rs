@@ -100,7 +100,7 @@ pub fn main(line: impl Iterator<Item = OsString>) -> Exit {
 }
 
 fn parse(line: &[OsString]) -> Result<(Args, ArgMatches), clap::Error> {
-    let matches = help::command().try_get_matches_from(line)?;
+    let matches = help::command_for(line).try_get_matches_from(line)?;
     Ok((Args::from_arg_matches(&matches)?, matches))
 }
 
