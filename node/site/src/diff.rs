@@ -499,7 +499,8 @@ type Fields = Vec<(&'static str, String)>;
 /// The keys of a section that are shown, with their values.
 fn fields<S: Clone>(keys: &[&[SiteKey<S>]], spec: &S) -> Fields {
     let all = keys.iter().copied().flatten();
-    all.filter_map(|key| Some((key.name, key.format_value(spec)?)))
+    let mut copy = None;
+    all.filter_map(|key| Some((key.name, key.format_with(spec, &mut copy)?)))
         .collect()
 }
 

@@ -383,19 +383,23 @@ impl<S> SiteKey<S> {
 impl<S: Clone> SiteKey<S> {
     /// The value as the list of changes shows it.
     pub(super) fn format_value(&self, spec: &S) -> Option<String> {
+        self.format_with(spec, &mut None)
+    }
+
+    /// As [`Self::format_value`]. The accessors need `&mut S`, so the keys of one `spec` share a `copy`.
+    pub(super) fn format_with(&self, spec: &S, copy: &mut Option<S>) -> Option<String> {
         if let Some(shown) = self.shown {
             return Some(shown(spec));
         }
-        // `field` needs `&mut S`, so it gets a copy.
-        let mut spec = spec.clone();
+        let spec = copy.get_or_insert_with(|| spec.clone());
         match &self.value {
-            Value::Number(_, unit, field) => Some(match field(&mut spec).get() {
+            Value::Number(_, unit, field) => Some(match field(spec).get() {
                 Some(number) => (number / unit).to_string(),
                 None => "none".to_owned(),
             }),
-            Value::Flag(field) => Some(field(&mut spec).to_string()),
-            Value::Word(field) => Some(words::optional(field(&mut spec).get())),
-            Value::Sound(field) => Some(words::audio_hash(field(&mut spec).as_ref())),
+            Value::Flag(field) => Some(field(spec).to_string()),
+            Value::Word(field) => Some(words::optional(field(spec).get())),
+            Value::Sound(field) => Some(words::audio_hash(field(spec).as_ref())),
             Value::Apart | Value::Text(_) | Value::Texts(_) | Value::Own(_) => None,
         }
     }
@@ -486,7 +490,7 @@ struct Rule {
 /// The keys of which one must be written, if this is the last of them.
 fn choices(all: &[Rule], last: &Rule) -> Vec<&'static str> {
     let mut choices = vec![last.name];
-    if all.iter().any(|key| key.instead_of == Some(last.name)) {
+    if last.instead_of.is_none() || all.iter().any(|key| key.instead_of == Some(last.name)) {
         return choices;
     }
     let mut before = last.instead_of;

@@ -23,6 +23,9 @@ fn no_key_changes_the_site_without_a_word() {
     let whole = site(&lines).expect("valid");
     let mut told = 0;
     for (first, line) in lines.iter().enumerate() {
+        if line.is_empty() || line.starts_with("# or ") {
+            continue;
+        }
         let length = if line.starts_with('[') {
             let rest = lines.iter().skip(first + 1);
             1 + rest.take_while(|line| !line.starts_with('[')).count()
