@@ -4,6 +4,8 @@ use std::time::{Duration, Instant};
 
 /// How often a condition is checked.
 const STEP: Duration = Duration::from_millis(20);
+/// The longest pause between two checks.
+const STEP_MAX: Duration = Duration::from_millis(250);
 
 /// Checks `probe` until it yields a value. Panics after `within` and names `what`.
 pub fn eventually<T>(within: Duration, what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
@@ -15,14 +17,18 @@ pub fn eventually<T>(within: Duration, what: &str, mut probe: impl FnMut() -> Op
 
 /// Checks `probe` until it yields a value. `None` after `within`.
 pub fn within_time<T>(within: Duration, mut probe: impl FnMut() -> Option<T>) -> Option<T> {
-    let deadline = Instant::now() + within;
+    let began = Instant::now();
     loop {
+        let probed = Instant::now();
         if let Some(value) = probe() {
             return Some(value);
         }
-        if Instant::now() >= deadline {
+        let waited = began.elapsed();
+        if waited >= within {
             return None;
         }
-        std::thread::sleep(STEP);
+        // An expensive probe, such as a CLI call, would occupy a core throughout a long wait.
+        let backoff = (probed.elapsed() * 8).min(waited / 8).min(within - waited);
+        std::thread::sleep(backoff.clamp(STEP, STEP_MAX));
     }
 }

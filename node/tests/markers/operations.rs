@@ -204,9 +204,8 @@ impl Principal {
     /// The first word of a text that has a hidden marker and is not excused, with what precedes it.
     fn leak(&self, text: &str, is_excused: impl Fn(&str) -> bool) -> Option<String> {
         let is_word = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
-        let present = self.hidden.iter().filter(|marker| text.contains(*marker));
-        present
-            .flat_map(|marker| text.match_indices(marker))
+        occurrences(text, &self.hidden)
+            .into_iter()
             .find_map(|(start, marker)| {
                 let end = text.len()
                     - text[start + marker.len()..]
@@ -332,6 +331,36 @@ impl Principal {
             .map(|section| section.trim().to_owned())
             .collect()
     }
+}
+
+/// The offset of every marker in a text. It takes one pass, because unoptimised substring search is slow.
+fn occurrences<'m>(text: &str, markers: &'m [String]) -> Vec<(usize, &'m str)> {
+    let mut is_suffix = [[false; 256]; 256];
+    for marker in markers {
+        let [.., previous, last] = *marker.as_bytes() else {
+            panic!("marker `{marker}` is too short");
+        };
+        is_suffix[usize::from(previous)][usize::from(last)] = true;
+    }
+    let (bytes, mut found) = (text.as_bytes(), Vec::new());
+    for end in 2..bytes.len() + 1 {
+        if is_suffix[usize::from(bytes[end - 2])][usize::from(bytes[end - 1])] {
+            let ending = markers
+                .iter()
+                .filter(|marker| bytes[..end].ends_with(marker.as_bytes()));
+            found.extend(ending.map(|marker| (end - marker.len(), marker.as_str())));
+        }
+    }
+    found
+}
+
+#[test]
+fn markers_are_found_anywhere_in_a_text() {
+    let markers = ["ab", "cab"].map(str::to_owned);
+    assert_eq!(
+        occurrences("ab é cab", &markers),
+        [(0, "ab"), (7, "ab"), (6, "cab")]
+    );
 }
 
 /// Every operation with a person's IDs: reads first, and last what removes the objects of others.

@@ -499,7 +499,10 @@ fn words(text: &str) -> BTreeSet<&str> {
 #[test]
 fn tables_name_code_that_exists() {
     let sources: BTreeMap<String, String> = texts(&[".rs"]).into_iter().collect();
-    let known: BTreeSet<&str> = sources.values().flat_map(|text| words(text)).collect();
+    let is_known = |name: &str| {
+        let mut texts = sources.values();
+        texts.any(|text| text.contains(name) && words(text).contains(name))
+    };
     let mut wrong = Vec::new();
     for (path, text) in texts(&[".md"]) {
         let mut is_glossary = false;
@@ -526,7 +529,7 @@ fn tables_name_code_that_exists() {
             if let [.., last, ""] = cells[..]
                 && is_glossary
             {
-                let missing = quoted(last).filter(|name| !known.contains(name));
+                let missing = quoted(last).filter(|name| !is_known(name));
                 wrong.extend(missing.map(|name| format!("{path}: nothing is called {name}")));
             }
         }
