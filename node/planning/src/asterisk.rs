@@ -58,12 +58,14 @@ pub struct CallLog {
     pub calls: Vec<LoggedCall>,
     /// When each member was logged in and not paused; only a `queue_log` has that.
     pub presence: Vec<(String, Timestamp, Timestamp)>,
-    /// The transfers by agents; only a `queue_log` marks them.
-    pub transfers: usize,
+    /// The transfers by agents; CDRs do not mark them.
+    transfers: usize,
+    /// The dial plan answers first, so the CDRs count waits as talk time.
+    pub has_hidden_waits: bool,
     /// What was assumed or left out, for the user to read.
     pub notes: Vec<String>,
-    /// Its times are absolute, not local.
-    is_utc: bool,
+    /// A `queue_log`, whose times are UTC.
+    is_queue_log: bool,
 }
 
 impl CallLog {
@@ -117,9 +119,35 @@ impl CallLog {
             calls.pop_last();
         }
         let mut series = Series::new(INTERVAL_MIN, calls);
-        series.is_utc = self.is_utc && zone.is_none();
+        series.is_utc = self.is_queue_log && zone.is_none();
         series.notes.clone_from(&self.notes);
         series
+    }
+
+    /// What a replay of the calls gets wrong. None of it affects a forecast.
+    pub fn replay_warnings(&self) -> Vec<String> {
+        let transfers = match self.transfers {
+            _ if !self.is_queue_log => Some("CDRs do not mark transfers".to_owned()),
+            0 => None,
+            count => Some(format!("recorded transfers: {count}")),
+        };
+        let transfers = transfers.map(|subject| {
+            format!(
+                "{subject}; those to a queue arrive there as new calls at the recorded time, \
+                 and the others occupy no further agent or trunk"
+            )
+        });
+        let waits = if self.has_hidden_waits {
+            "the dial plan answers before the queue, so waits count as talk time: the load is overstated, \
+             and the recorded service level is unknown; use the queue_log"
+        } else {
+            "waits are derived from CDR durations; a queue_log is exact"
+        };
+        (!self.is_queue_log)
+            .then(|| waits.to_owned())
+            .into_iter()
+            .chain(transfers)
+            .collect()
     }
 
     /// The calls as a table with one row each.

@@ -18,6 +18,9 @@ pub struct RecordedCalls {
 impl RecordedCalls {
     pub fn count(rehearsal: &Rehearsal<'_>) -> Self {
         let (mut recorded, centre) = (Self::default(), &rehearsal.scenarios[0].centre);
+        if rehearsal.traffic.has_hidden_waits {
+            return recorded;
+        }
         let queues = &centre.model.site.queues;
         for record in rehearsal
             .traffic

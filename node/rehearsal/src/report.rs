@@ -169,7 +169,8 @@ impl Report {
             to: rehearsal.clock.text(traffic.end),
             timezone: rehearsal.scenarios[0].centre.model.site.timezone.clone(),
             recorded_abandon_rate: ratio(abandoned, waited),
-            recorded_mean_wait_s: ratio(wait_ms, waited * 1_000),
+            recorded_mean_wait_s: ratio(wait_ms, waited * 1_000)
+                .filter(|_| !traffic.has_hidden_waits),
         };
         let mut warnings = rehearsal.warnings.clone();
         for (index, (_, runs)) in all.iter().enumerate() {

@@ -63,6 +63,8 @@ pub struct Traffic {
     /// How the file was read.
     pub notes: Vec<String>,
     pub ignored_columns: Vec<String>,
+    /// The waits of answered calls are part of their talk times.
+    pub has_hidden_waits: bool,
     /// Recorded talk times by queue; under the empty name, all of them.
     talks: BTreeMap<String, Vec<u64>>,
     talk_ms: u64,
@@ -107,14 +109,9 @@ impl Traffic {
         traffic.rows = table.row_count;
         traffic.notes.extend_from_slice(&table.notes);
         if let Some(log) = log {
+            traffic.has_hidden_waits = log.has_hidden_waits;
+            traffic.notes.extend(log.replay_warnings());
             traffic.notes.extend(log.notes);
-            if log.transfers > 0 {
-                traffic.notes.push(format!(
-                    "recorded transfers: {}; those to a queue arrive there as new calls at the recorded time, \
-                     and the others occupy no further agent or trunk",
-                    log.transfers
-                ));
-            }
         } else if options.workload.transfer.is_empty() {
             traffic.notes.extend(traffic.list.transfer_warning(&table));
         }

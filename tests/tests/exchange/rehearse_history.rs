@@ -143,3 +143,26 @@ fn overlapping_exports_play_each_call_once() {
     assert_eq!(input["calls"], 2);
     assert_eq!(input["skipped"]["duplicate"], 2);
 }
+
+#[test]
+fn cdrs_answered_by_the_dial_plan_have_no_recorded_service_level() {
+    let files = Rehearsal::of_queue(1, 0, []);
+    for (abandon, level) in [("0,NO ANSWER", Some(0.5)), ("40,ANSWERED", None)] {
+        let cdrs = format!(
+            ",5,s,in,5,SIP/t-1,SIP/1-2,Queue,main,2027-01-15 08:00:10,,,60,60,ANSWERED,BILLING\n\
+             ,6,s,in,6,SIP/t-3,,Queue,main,2027-01-15 08:00:20,,,40,{abandon},BILLING\n"
+        );
+        files.write("calls.csv", &cdrs);
+        let report = files.report("--runs 4");
+        assert_eq!(
+            report["scenarios"][0]["totals"]["service_level"]["recorded"].as_f64(),
+            level
+        );
+        assert_eq!(
+            report["warnings"]
+                .to_string()
+                .contains("answers before the queue"),
+            level.is_none()
+        );
+    }
+}

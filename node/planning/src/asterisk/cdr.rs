@@ -32,6 +32,8 @@ const DISPOSITIONS: [&str; 6] = [
 ];
 /// Rows of one channel that are further apart are separate calls, since channel names are reused.
 const ROW_GAP_S: i64 = 600;
+/// Fewer calls may all be answered at once by chance.
+const EVIDENCE_CALLS: usize = 20;
 
 pub(super) struct Layout {
     columns: Vec<String>,
@@ -49,6 +51,8 @@ struct Cdr {
     duration_s: i64,
     /// `None` unless somebody answered.
     talk_s: Option<i64>,
+    /// The dial plan answered, and no member did.
+    is_pre_answered: bool,
 }
 
 impl Layout {
@@ -99,8 +103,8 @@ impl Layout {
             .next()
             .filter(|_| is_queue);
         // The dial plan's own Answer() also makes a row ANSWERED, but without a member's channel.
-        let is_answered = fold(cell("disposition")) == "answered"
-            && (!is_queue || self.cell(row, "dstchannel") != Some(""));
+        let is_answered = fold(cell("disposition")) == "answered";
+        let is_pre_answered = is_answered && is_queue && self.cell(row, "dstchannel") == Some("");
         Ok(Cdr {
             key: [
                 cell("channel"),
@@ -116,7 +120,8 @@ impl Layout {
                 cell("dst").to_owned()
             },
             duration_s,
-            talk_s: is_answered.then_some(billed_s),
+            talk_s: (is_answered && !is_pre_answered).then_some(billed_s),
+            is_pre_answered,
         })
     }
 }
@@ -130,6 +135,7 @@ pub(super) fn read(
     let mut log = CallLog::default();
     let mut known: BTreeMap<(String, i64), usize> = BTreeMap::new();
     let mut order: Option<DateOrder> = None;
+    let mut pre_answered = 0;
     let titles = table.head().filter(|row| row.line < layout.first.line);
     log.note(titles.count(), SKIPPED_TITLES);
     for row in table.rows() {
@@ -163,6 +169,7 @@ pub(super) fn read(
         let index = same.unwrap_or(log.calls.len());
         if same.is_none() {
             check_size(index)?;
+            pre_answered += usize::from(row.is_pre_answered);
             known.insert((row.key.clone(), at.as_second()), index);
             log.calls.push(LoggedCall {
                 at,
@@ -179,6 +186,7 @@ pub(super) fn read(
         log.notes.push(note.to_owned());
     }
     retain_queue_calls(&mut log);
+    log.has_hidden_waits = answers_first(&log.calls, pre_answered);
     Ok(log)
 }
 
@@ -197,8 +205,16 @@ fn retain_queue_calls(log: &mut CallLog) {
         log.calls.retain(|call| !call.queue.is_empty());
         log.note(others, "calls that did not end in Queue() are left out");
     }
-    let caveat = "CDRs count the wait as talk time if the dial plan answers first, and omit transfers other than to another queue; a queue_log is exact";
-    log.notes.push(caveat.to_owned());
+}
+
+/// Whether the dial plan answers before the queue: most abandoned calls were answered, or no phone ever rang.
+fn answers_first(calls: &[LoggedCall], pre_answered: usize) -> bool {
+    let mut answered = calls
+        .iter()
+        .filter(|call| call.result == CallResult::Answered);
+    let count = answered.clone().count();
+    2 * pre_answered > calls.len() - count
+        || (count >= EVIDENCE_CALLS && answered.all(|call| call.wait_s <= Some(1)))
 }
 
 /// The wait lasts from the earliest row until the answer, or else until the last row ends.

@@ -96,7 +96,7 @@ pub(super) fn read(table: &RawTable) -> Result<CallLog, Error> {
         log.presence
             .extend(member.available_since.map(|since| (name, since, last)));
     }
-    log.is_utc = true;
+    log.is_queue_log = true;
     log.note(duplicates, "duplicate calls are counted once");
     log.note(reader.orphans, "calls without ENTERQUEUE are left out");
     log.note(reader.open.len(), "calls whose end is not in the log");
