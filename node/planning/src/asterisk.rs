@@ -5,10 +5,12 @@ mod queue_log;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
+use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use strowger_table::cell::excerpt;
 use strowger_table::{Error, Options, RawTable, Source};
 
 use crate::limits;
@@ -18,6 +20,7 @@ use crate::series::Series;
 /// The interval to which calls are summed for a forecast.
 const INTERVAL_MIN: u16 = 30;
 
+const QUEUES_SHOWN: usize = 20;
 const SKIPPED_TITLES: &str = "lines above the first record are skipped";
 
 /// How a call left its queue.
@@ -89,10 +92,34 @@ impl CallLog {
         Ok(None)
     }
 
-    /// Calls per half-hour of local time. A day without any call has no data, since a rotated log may be missing.
-    pub fn series(&self, zone: Option<&TimeZone>) -> Series {
+    /// Checks that a queue has calls.
+    ///
+    /// # Errors
+    /// It has none.
+    pub fn require_queue(&self, queue: &str) -> Result<(), Error> {
+        let names = self.calls.iter().map(|call| call.queue.as_str());
+        let names: BTreeSet<&str> = names.filter(|name| !name.is_empty()).collect();
+        if names.contains(queue) {
+            return Ok(());
+        }
+        let shown: Vec<String> = names.into_iter().take(QUEUES_SHOWN).map(excerpt).collect();
+        let next = if shown.is_empty() {
+            "omit --queue".to_owned()
+        } else {
+            format!("use one of: {}", shown.join(", "))
+        };
+        Err(Error::new(
+            format!("the log has no calls to queue \"{}\"", excerpt(queue)),
+            next,
+        ))
+    }
+
+    /// Calls to one or all queues per half-hour of local time. A day without a call to any queue has no data, since a
+    /// rotated log may be missing.
+    pub fn series(&self, zone: Option<&TimeZone>, queue: Option<&str>) -> Series {
         let local = zone.cloned().unwrap_or(TimeZone::UTC);
         let mut calls = BTreeMap::new();
+        let (mut first, mut last) = (DateTime::MAX, DateTime::MIN);
         for call in &self.calls {
             let at = local.to_datetime(call.at);
             let start = at_minute(
@@ -103,21 +130,13 @@ impl CallLog {
                 let minutes = (0..DAY_MIN).step_by(usize::from(INTERVAL_MIN));
                 calls.extend(minutes.map(|minute| (at_minute(at.date(), minute), 0.0_f64)));
             }
-            *calls.entry(start).or_insert(0.0) += 1.0;
+            if queue.is_none_or(|queue| queue == call.queue) {
+                *calls.entry(start).or_insert(0.0) += 1.0;
+            }
+            (first, last) = (first.min(start), last.max(start));
         }
         // The log begins and ends within a day.
-        while calls
-            .first_key_value()
-            .is_some_and(|(_, count)| *count == 0.0)
-        {
-            calls.pop_first();
-        }
-        while calls
-            .last_key_value()
-            .is_some_and(|(_, count)| *count == 0.0)
-        {
-            calls.pop_last();
-        }
+        calls.retain(|start, _| (first..=last).contains(start));
         let mut series = Series::new(INTERVAL_MIN, calls);
         series.is_utc = self.is_queue_log && zone.is_none();
         series.notes.clone_from(&self.notes);

@@ -42,7 +42,7 @@ fn queue_log_and_cdrs_give_the_same_calls() {
     assert_eq!(log.calls, cdrs.calls);
     let (_, from, to) = &log.presence[0];
     assert_eq!(to.as_second() - from.as_second(), 90);
-    let points: Vec<_> = cdrs.series(None).points().collect();
+    let points: Vec<_> = cdrs.series(None, None).points().collect();
     assert_eq!(
         points,
         [(jiff::civil::date(2027, 1, 15).at(8, 0, 0, 0), 2.0)]
@@ -106,4 +106,20 @@ fn rotated_logs_may_overlap_and_be_in_any_order() {
     let two_days = format!("{MASTER}{}", MASTER.replace("01-15", "01-16"));
     assert_eq!(log(&two_days).calls.len(), 4);
     assert_eq!(log(&two_days.repeat(2)).calls, log(&two_days).calls);
+}
+
+#[test]
+fn one_queues_series_spans_the_whole_log() {
+    let text = format!("{QUEUE_LOG}1800001900|2.1|help|NONE|ENTERQUEUE||557|1\n");
+    let log = read(&text).expect("valid").expect("a log");
+    let calls: Vec<f64> = log
+        .series(None, Some("sales"))
+        .points()
+        .map(|(_, calls)| calls)
+        .collect();
+    assert_eq!(calls, [2.0, 0.0]);
+    assert_eq!(
+        log.require_queue("x").expect_err("unknown").next,
+        "use one of: help, sales"
+    );
 }

@@ -36,8 +36,8 @@ pub struct ForecastArgs {
     /// Whole days: tomorrow, next-week, next-month, 14d (the next 14), 2026-11 or a range A..B
     #[arg(long, value_name = "PERIOD", conflicts_with_all = ["from", "to", "days"])]
     period: Option<String>,
-    /// Only this queue; by default the sum of all
-    #[arg(long, value_name = "NAME", conflicts_with = "history")]
+    /// Only this queue of the cluster or Asterisk log; by default the sum of all
+    #[arg(long, value_name = "NAME")]
     queue: Option<String>,
     /// Interval length; 30m by default. A file keeps its own
     #[arg(long, conflicts_with = "history", value_parser = ["15m", "30m", "60m", "1h", "1d"])]
@@ -118,7 +118,12 @@ pub struct FormatArgs {
 
 impl FormatArgs {
     /// Reads a history or forecast file.
-    pub fn read(&self, file: &Path, zone: Option<&TimeZone>) -> Result<Series, Failure> {
+    pub fn read(
+        &self,
+        file: &Path,
+        zone: Option<&TimeZone>,
+        queue: Option<&str>,
+    ) -> Result<Series, Failure> {
         let args = TableArgs {
             file: file.to_owned(),
             dry_run: false,
@@ -130,7 +135,17 @@ impl FormatArgs {
         let options = args.options_in(Locale::default(), &self.notation);
         let log = CallLog::read(&source, &options, &zone.cloned().unwrap_or(TimeZone::UTC));
         if let Some(log) = log.map_err(|error| args.failure(error))? {
-            return Ok(log.series(zone));
+            if let Some(queue) = queue {
+                log.require_queue(queue)
+                    .map_err(|error| args.failure(error))?;
+            }
+            return Ok(log.series(zone, queue));
+        }
+        if queue.is_some() {
+            return Err(Failure::usage(
+                "--queue cannot be used with a table of calls per interval",
+                "omit it, or use an Asterisk log",
+            ));
         }
         let table = Table::open(&source, &series::schema(), &options)
             .map_err(|error| args.failure(error))?;
@@ -166,7 +181,9 @@ pub(in crate::cli) fn run(
             backtest: args.backtest,
             zone: args.timezone.clone(),
         };
-        let series = args.format.read(file, args.timezone.as_ref())?;
+        let series = args
+            .format
+            .read(file, args.timezone.as_ref(), args.queue.as_deref())?;
         let forecast = forecast::forecast(&series, &holidays, &request)
             .map_err(|error| table::failure("SW0890", file, error))?;
         (

@@ -86,7 +86,7 @@ pub fn run(output: Output, args: &StaffingArgs) -> Result<Exit, Failure> {
             &readable(output, solve(erlangs)?),
         ));
     };
-    let series = args.format.read(file, None)?;
+    let series = args.format.read(file, None, None)?;
     if series.interval_min > 60 {
         let what = format!(
             "the file's {}-minute intervals hide the peaks",
