@@ -255,7 +255,7 @@ impl Audio {
         shared.heard.iter().skip(skip).copied().collect()
     }
 
-    /// True if the last 200 ms received contain a tone of `hz`.
+    /// True if the last 200 ms received are mostly a tone of `hz`. Unreliable for a mix of tones.
     pub fn hears(&self, hz: u32) -> bool {
         let samples = self.heard(Duration::from_millis(200));
         samples.len() >= 1_600 && tone::heard(&samples, tone::RATE, &[hz]).is_some()

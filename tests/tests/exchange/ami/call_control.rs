@@ -8,6 +8,7 @@ use strowger_tests::poll::eventually;
 
 use super::client::Client;
 use super::{Phones, TIMEOUT, login_as, start};
+use crate::mixes::hears_only;
 
 const DID: &str = "+4930555010";
 
@@ -91,13 +92,10 @@ fn hints_and_spying(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
     let spy = supervisor.incoming(0, TIMEOUT).expect("it rings");
     spy.answer();
     crm.event("OriginateResponse response=Success application=ChanSpy");
-    eventually(TIMEOUT, "the supervisor hears the customer", || {
-        spy.audio().hears(440).then_some(())
-    });
+    hears_only(&spy, &[440, 620], &[800]);
     crm.ok("Originate Channel=PJSIP/1003 Application=ChanSpy Data=PJSIP/1001,qw");
-    eventually(TIMEOUT, "the agent hears the whisper", || {
-        agent.audio().hears(800).then_some(())
-    });
+    hears_only(&agent, &[440, 800], &[620]);
+    hears_only(&customer, &[620], &[800]);
     crm.ok("Ping");
     crm.take();
     crm.ok("Originate Channel=PJSIP/1003 Application=ChanSpy Data=PJSIP/1001,qB");
