@@ -1,12 +1,13 @@
-//! Retries of a write whose outcome is unknown, under its idempotency key.
+//! Retries of a write whose outcome is unknown, under its idempotency key, and the probe for that support.
 
 use std::hash::{BuildHasher, RandomState};
 use std::time::{Duration, Instant};
 
-use strowger_api::{IDEMPOTENCY_WINDOW_HEADER, ops};
+use strowger_api::{IDEMPOTENCY_WINDOW_HEADER, Problem, ops};
 
 use super::{Client, Missed};
 use crate::endpoint::Endpoint;
+use crate::error::{Exit, Failure};
 use crate::limits;
 
 /// A status and body.
@@ -46,6 +47,27 @@ impl Client {
             }
         }
         None
+    }
+
+    /// Guards `options` that an older node would silently ignore. Every role can see the idempotency window, which
+    /// exists from that level on.
+    pub(crate) fn require_level_3(&self, options: &str) -> Result<(), Failure> {
+        let path = ops::node_addresses::OPERATION.path;
+        let window =
+            self.download_with_header(path, &mut std::io::sink(), IDEMPOTENCY_WINDOW_HEADER)?;
+        if window.is_some() {
+            return Ok(());
+        }
+        Err(Failure::Answered {
+            exit: Exit::Refused,
+            status: None,
+            problem: Problem {
+                code: "SW0604".to_owned(),
+                what: format!("{options} require feature level 3, which is not active yet"),
+                place: None,
+                next: Some("upgrade all nodes first".to_owned()),
+            },
+        })
     }
 
     /// How far back the cluster knows keys, which is zero before feature level 3. `None` if the node is unavailable.

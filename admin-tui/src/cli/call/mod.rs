@@ -242,6 +242,11 @@ pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
             caller_id,
             customer_first,
         } => {
+            if customer_first || caller_id.is_some() {
+                session
+                    .client
+                    .require_level_3("--caller-id and --customer-first")?;
+            }
             let outcome = session.send(Action::CallDial {
                 extension: from,
                 to,

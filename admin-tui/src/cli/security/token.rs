@@ -102,6 +102,11 @@ pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
             ami,
             auto_answer,
         } => {
+            if ami || auto_answer || extension.is_some() || !teams.is_empty() {
+                session
+                    .client
+                    .require_level_3("--ami, --auto-answer, --extension and --team")?;
+            }
             let wish = TokenRequest {
                 role,
                 name: name.unwrap_or_default(),
