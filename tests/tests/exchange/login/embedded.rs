@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::json;
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::Cluster;
-use strowger_tests::phone::{Phone, Policy};
+use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::eventually;
 use strowger_tests::programs;
 
@@ -97,10 +97,25 @@ fn example_page_dials_and_gets_call_events() {
     click(&mut frame, "#do-decline");
     host.shows(SOON, "inbound, 1004, not answered");
 
+    busy_callee(&phone, &mut host, &mut frame);
     other_windows_are_ignored(&mut host, &mut frame);
     cli(&cluster, "user disable ann");
     frame.shows(SOON, "separate window");
     other_origins_are_refused(&mut host);
+}
+
+/// Clicks the link, and returns the call that rings the phone.
+fn dial(phone: &Phone, host: &mut Browser, frame: &mut Browser) -> Call {
+    frame.shows_in(SOON, "#state", "Ready");
+    let known = phone.calls().len();
+    host.click("a");
+    phone.incoming(known, SOON).expect("click-to-dial")
+}
+
+fn busy_callee(phone: &Phone, host: &mut Browser, frame: &mut Browser) {
+    dial(phone, host, frame).refuse(486);
+    frame.shows_in(SOON, "#state", "Not connected");
+    host.shows(SOON, "outbound, 1004, not answered");
 }
 
 /// Each window posts itself a message that only the other may send. A later message shows that it was delivered.

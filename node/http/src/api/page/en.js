@@ -201,6 +201,7 @@ export default {
   dial_limit: 'Your extension has reached its limit of concurrent calls.',
   dial_at_phone: 'Dial emergency numbers and feature codes on a phone.',
   failed: 'Failed: {why}',
+  not_connected: 'Not connected',
   unreached: 'Not connected: {why}',
   offline: 'Connection lost. Reconnecting.',
   close: 'Close',

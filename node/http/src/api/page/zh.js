@@ -201,6 +201,7 @@ export default {
   dial_limit: '您的分机已达到并发通话上限。',
   dial_at_phone: '请在话机上拨打紧急号码和功能码。',
   failed: '操作失败：{why}',
+  not_connected: '未接通',
   unreached: '未接通：{why}',
   offline: '连接已断开，正在重新连接。',
   close: '关闭',

@@ -23,6 +23,8 @@ export function stageOf(desk) {
 export function stageName(desk) {
   const [{ call, state }, stage] = [desk, stageOf(desk)];
   if (stage === 'ready' && state === 'talking') return say('stage_chatting');
+  // The agent's leg stays up for the busy or congestion tone.
+  if (stage === 'dialling' && desk.unanswered?.call === call?.id) return say('not_connected');
   if (stage === 'consulting' && !call?.consult && call?.secrets.length && !desk.can.includes('call_complete')) return say('key_secret');
   return say(stage === 'talking' && call?.conference?.length ? 'stage_conference' : `stage_${stage}`);
 }
