@@ -98,6 +98,7 @@ fn example_page_dials_and_gets_call_events() {
     host.shows(SOON, "inbound, 1004, not answered");
 
     busy_callee(&phone, &mut host, &mut frame);
+    short_call(&phone, &mut host, &mut frame);
     other_windows_are_ignored(&mut host, &mut frame);
     cli(&cluster, "user disable ann");
     frame.shows(SOON, "separate window");
@@ -116,6 +117,26 @@ fn busy_callee(phone: &Phone, host: &mut Browser, frame: &mut Browser) {
     dial(phone, host, frame).refuse(486);
     frame.shows_in(SOON, "#state", "Not connected");
     host.shows(SOON, "outbound, 1004, not answered");
+}
+
+/// The frame never reads a desk in which the call is connected.
+fn short_call(phone: &Phone, host: &mut Browser, frame: &mut Browser) {
+    host.run("document.getElementById('log').replaceChildren()");
+    frame.run(
+        "{ const real = fetch; window.fetch = async (url, options) => { for (;;) {
+            const response = await real(url, options);
+            if (!url.endsWith('/v1/desk') || !(await response.clone().json()).calls?.[0]?.answered_at) return response;
+            window.wasConnected = true;
+        } }; true }",
+    );
+    let call = dial(phone, host, frame);
+    frame.shows_in(SOON, "#state", "Calling");
+    call.answer();
+    eventually(SOON, "the call is connected", || {
+        (frame.run("'wasConnected' in window") == true).then_some(())
+    });
+    call.hang_up();
+    host.shows(SOON, "outbound, 1004, answered");
 }
 
 /// Each window posts itself a message that only the other may send. A later message shows that it was delivered.

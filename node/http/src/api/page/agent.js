@@ -16,7 +16,7 @@ import { restoreSoftphone, syncSoftphone } from './desk/softphone.js';
 import { stageOf } from './desk/stage.js';
 import { POLL_MS, connect, dial, inform, mount, redraw, refresh, store } from './desk/store.js';
 import { syncTools } from './desk/tools.js';
-import { acceptFromHost, reportToHost } from './embed/bridge.js';
+import { acceptFromHost, reportToHost, trackAnswer } from './embed/bridge.js';
 import { hostOrigin } from './embed/frame.js';
 import { Link, every } from './link.js';
 import { claimTab, login } from './login.js';
@@ -59,7 +59,7 @@ async function start() {
   await claimTab(agent);
   // The failover must not hide the error of a command that it interrupted.
   const moved = () => store.notice.isError || inform(say('moved'));
-  const link = new Link(token, { changed: refresh, moved });
+  const link = new Link(token, { changed: refresh, moved, received: trackAnswer });
   connect(link, loadDesk);
   restoreUnsaved();
   installShortcuts();

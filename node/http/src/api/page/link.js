@@ -64,6 +64,7 @@ export class Link {
   #token;
   #changed;
   #moved;
+  #received;
   #nodes = [location.origin];
   #place = 0;
   #good = location.origin;
@@ -75,11 +76,15 @@ export class Link {
   /** How long the last read took, in milliseconds. Timeouts grow with it. */
   latency = 0;
 
-  /** `changed` is called when something has happened, and `moved` when another node answers than before. */
-  constructor(token, { changed = () => {}, moved = () => {} } = {}) {
+  /**
+   * Calls `changed` when the state may have changed, `moved` after a failover, and `received` with each event.
+   * @param {string} token @param {{changed?: Function, moved?: Function, received?: Function}} [listeners]
+   */
+  constructor(token, { changed = () => {}, moved = () => {}, received = () => {} } = {}) {
     this.#token = token;
     this.#changed = changed;
     this.#moved = moved;
+    this.#received = received;
   }
 
   /** The node that is asked first. */
@@ -352,8 +357,12 @@ export class Link {
         wasOpen = true;
         this.#changed();
       };
-      // The inbox follows messages with its own long poll.
-      socket.onmessage = ({ data }) => JSON.parse(data).type === 'interaction.message' || this.#changed();
+      socket.onmessage = ({ data }) => {
+        const event = JSON.parse(data);
+        this.#received(event);
+        // The inbox follows messages with its own long poll.
+        if (event.type !== 'interaction.message') this.#changed();
+      };
       socket.onclose = end;
       this.#endStream = end;
     });

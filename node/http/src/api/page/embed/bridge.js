@@ -14,6 +14,20 @@ const REPORTED = 'reported calls';
 
 let reportedState = '';
 let isDialling = false;
+/** The last call that the agent placed or picked up, and when it was bridged. */
+let offHook = { call: '', bridgedAt: '' };
+
+/**
+ * Follows the event stream, because a short call can be answered and end between two reads of the desk.
+ * @param {{type: string, entity: string, at: string, agent?: string, from?: string}} event
+ */
+export function trackAnswer({ type, entity, at, agent, from }) {
+  const { desk } = store;
+  if (!desk) return;
+  const isPlaced = type === 'call.arrived' && from === desk.extension;
+  if (isPlaced || (type === 'call.answered' && agent === desk.agent)) offHook = { call: entity, bridgedAt: '' };
+  if (type === 'call.bridged' && entity === offHook.call) offHook.bridgedAt ||= at;
+}
 
 /** @param {Desk} desk */
 export function reportToHost(desk) {
@@ -28,11 +42,14 @@ export function reportToHost(desk) {
   const calls = desk.calls.map((call) => hostCall(desk, call, find(reported, call.id)));
   sessionStorage.setItem(REPORTED, JSON.stringify(calls));
   for (const call of reported.filter(({ id }) => !find(calls, id))) {
-    // Wrap-up proves an answer, even if the call ended between two reads.
-    if (!call.answeredAt && desk.wrap_up?.call === call.id) {
-      call.answeredAt = desk.at;
+    const bridgedAt = offHook.call === call.id && offHook.bridgedAt;
+    // Wrap-up proves an answer, even if the event stream was down.
+    if (!call.answeredAt && (bridgedAt || desk.wrap_up?.call === call.id)) {
+      call.answeredAt = bridgedAt || desk.at;
       emit('callanswered', call);
     }
+    // The call may ring here again, as after an unanswered transfer.
+    if (bridgedAt) offHook.call = '';
     emit('callended', { ...call, endedAt: desk.at });
   }
   for (const call of calls) {
