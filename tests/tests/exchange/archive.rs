@@ -106,6 +106,7 @@ fn text(path: &Path) -> String {
 }
 
 #[test]
+#[ignore = "make test-long PART=interop"]
 fn s3_archive_is_reached_by_playback_hold_and_erasure() {
     let (program, folder) = (SeaweedFs::install(), tempfile::tempdir().expect("a folder"));
     let (cluster, id, phone) = recorded(3, SeaweedFs::environment(folder.path()));

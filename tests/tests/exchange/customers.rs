@@ -75,6 +75,7 @@ fn killed_import(cluster: &Cluster, path: &Path) {
 }
 
 #[test]
+#[ignore = "make test-long PART=scenarios"]
 fn caller_is_found_among_thousands_of_imported_customers() {
     let cluster = Cluster::start("customers.toml");
     let path = file(&cluster, 4_000, 1_000);

@@ -160,6 +160,7 @@ fn act_as_callee(n: usize, call: &Call) {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn no_lead_is_lost_or_dialled_twice_when_the_pacing_node_is_killed() {
     const LEADS: usize = 150;
     let mut cluster = Cluster::start("dialer.toml");

@@ -49,6 +49,7 @@ fn example(page: &str, heading: &str, language: &str) -> String {
 }
 
 #[test]
+#[ignore = "make test-long PART=interop"]
 fn generated_client_dials_transfers_and_pops() {
     let tools = install();
     let cluster = Cluster::single("basic.toml");

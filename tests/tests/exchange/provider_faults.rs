@@ -43,6 +43,7 @@ fn throttled() {
 }
 
 #[test]
+#[ignore = "make test-long PART=providers"]
 fn over_quota() {
     outage(Outage::OverQuota);
 }

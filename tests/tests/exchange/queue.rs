@@ -157,6 +157,7 @@ fn figures_of(figures: &Value, queue: &str) -> Option<Value> {
 }
 
 #[test]
+#[ignore = "make test-long PART=scenarios"]
 fn a_crowd_is_served_in_order_and_counted_once() {
     let cluster = Cluster::start("crowd.toml");
     let api = cluster.api(1);

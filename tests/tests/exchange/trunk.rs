@@ -176,6 +176,7 @@ fn overload_and_kill(takeover: &str, talk: Duration, before: Duration, after: Du
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn a_full_trunk_stays_full_and_exact_when_a_node_dies() {
     let seconds = Duration::from_secs;
     overload_and_kill("reinvite", seconds(10), seconds(6), seconds(10));

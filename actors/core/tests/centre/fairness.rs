@@ -288,6 +288,7 @@ fn no_strategy_departs_from_its_order() {
 }
 
 #[test]
+#[ignore = "make test-long PART=core"]
 fn with_equal_calls_nobody_handles_more_than_two_beyond_another() {
     equal_calls_are_spread_evenly(200, 1);
 }
