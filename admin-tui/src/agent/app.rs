@@ -4,6 +4,7 @@
 mod case;
 mod customer;
 mod lead;
+mod required;
 mod script;
 mod typing;
 
@@ -12,7 +13,9 @@ pub use self::lead::lead_summary;
 use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use jiff::tz::TimeZone;
 use ratatui::layout::{Position, Rect};
-use strowger_api::{Action, Case, CaseRequest, Desk, DeskCall, DeskMessage, DeskProduct, Faq};
+use strowger_api::{
+    Action, Case, CaseRequest, Desk, DeskCall, DeskMessage, DeskProduct, Faq, FieldSkipRequest,
+};
 
 use super::cases::Cases;
 use super::desk::{DeskStage, ScriptProgress, child_outcomes};
@@ -115,6 +118,8 @@ pub enum Effect {
     AllCases,
     /// Change a case.
     Change(String, Box<CaseRequest>),
+    /// Skip an agent's required fields.
+    SkipFields(String, FieldSkipRequest),
     /// End the program.
     Quit,
 }
@@ -265,6 +270,7 @@ impl App {
         if self.note.due.is_some_and(|due| due <= now) {
             effects.extend(self.send_note());
         }
+        self.defer_required_answer(now);
         let late = self.late.extract_if(.., |(due, _)| *due <= now);
         let typed = late
             .map(|(_, action)| action)
@@ -398,6 +404,7 @@ impl App {
         }
         self.tell_unanswered(&desk, now);
         self.desk = desk;
+        self.prompt_for_required_field();
         self.cases.merge_into(&mut self.desk);
         let is_typing = matches!(
             self.mode,
@@ -652,7 +659,7 @@ impl App {
         let is_noted = self.note.due.take().is_some();
         let outcome = std::mem::take(&mut self.chosen).join("/");
         let note = is_noted.then(|| self.note.text.clone());
-        vec![Effect::Give(self.talk.submit(Some(outcome), note))]
+        vec![self.submit_outcome(outcome, note)]
     }
 
     fn act(&mut self, act: AgentKeyAction, now: i64) -> Vec<Effect> {

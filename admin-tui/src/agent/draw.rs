@@ -535,6 +535,7 @@ fn key_rows(app: &App, columns: usize) -> Vec<Row> {
     }
     let mut rows = Vec::new();
     if DeskStage::from_desk(desk) == DeskStage::WrapUp {
+        rows.extend(customer::required(app));
         let outcomes = child_outcomes(desk, &app.chosen);
         let names = outcomes
             .iter()
@@ -543,7 +544,7 @@ fn key_rows(app: &App, columns: usize) -> Vec<Row> {
                 name => name,
             })
             .collect();
-        rows = flow(numbered(names), columns);
+        rows.extend(flow(numbered(names), columns));
     }
     let others = keys::available_keys(desk).filter(|key| !key.act.is_inline());
     let all = others.map(|key| {

@@ -3,7 +3,7 @@
 
 use strowger_api::Desk;
 
-use super::desk::DeskStage;
+use super::desk::{DeskStage, required_fields};
 use super::talk::existing_case;
 use super::words::Text;
 
@@ -82,6 +82,8 @@ pub enum AgentKeyAction {
     CloseToo,
     /// Answers the question for a missing field.
     Fill,
+    /// Skips the required fields, with a reason.
+    SkipFields,
     /// Says that what is known of a customer is still right.
     Confirm,
     /// Nobody calls the customer for campaigns any more.
@@ -204,6 +206,7 @@ pub static KEYS: &[AgentKeyBinding] = keys![
     '*' Record TALKING Record "call_record";
     '+' MoreTime WRAP_UP MoreTime "wrap_up_more";
     'r' Done WRAP_UP Done "wrap_up_done";
+    'z' SkipFields WRAP_UP SkipFields "";
     'i' SignIn SIGNED_OUT SignIn "agent_sign_in";
     'r' Ready PAUSED Ready "agent_ready";
     'r' NoPause IN_CALL Ready "agent_ready";
@@ -257,6 +260,7 @@ pub fn available_keys(desk: &Desk) -> impl Iterator<Item = &'static AgentKeyBind
             let draft = desk.draft.as_ref();
             desk.tasks.task.is_some() || draft.is_some_and(|draft| draft.case.is_some())
         }
+        AgentKeyAction::SkipFields => !required_fields(desk).is_empty(),
         AgentKeyAction::CloseToo => existing_case(desk).is_some(),
         AgentKeyAction::CallBack | AgentKeyAction::CloseCase | AgentKeyAction::CaseNote => {
             !desk.cases.is_empty()

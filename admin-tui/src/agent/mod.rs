@@ -30,7 +30,7 @@ use draw::AgentTheme;
 use futures_util::StreamExt;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use strowger_api::{Action, CasePage, CaseRequest, Command, ops};
+use strowger_api::{Action, CasePage, CaseRequest, Command, FieldSkipRequest, ops};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc::{self, Sender};
 use tokio::task::JoinHandle;
@@ -111,6 +111,7 @@ async fn work(client: Client, commands: Client) -> io::Result<()> {
                     commands.attach(client.attached());
                     giving = Some(change(&commands, &case, wish, &to));
                 }
+                Effect::SkipFields(agent, skip) => skip_fields(&client, &agent, skip, &to),
                 Effect::Give(actions) => {
                     commands.attach(client.attached());
                     giving = Some(give(&commands, actions, &to));
@@ -238,6 +239,16 @@ fn change(client: &Client, case: &str, wish: Box<CaseRequest>, to: &Sender<Msg>)
         let changed = client.send(request, &*wish);
         let _ = to.blocking_send(Msg::Opened(Box::new(changed)));
     })
+}
+
+/// Skips an agent's required fields; the result becomes a message.
+fn skip_fields(client: &Client, agent: &str, skip: FieldSkipRequest, to: &Sender<Msg>) {
+    let (client, to) = (client.clone(), to.clone());
+    let request = ops::agent_skip_fields(agent);
+    tokio::task::spawn_blocking(move || {
+        let result = client.send(request, &skip).map(drop);
+        let _ = to.blocking_send(Msg::Given(Vec::new(), result));
+    });
 }
 
 /// Gives commands one after the other, until one fails; the outcome becomes a message.

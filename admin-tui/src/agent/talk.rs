@@ -232,6 +232,13 @@ impl WrapUpEditor {
         }
     }
 
+    /// Postpones the answer's autosave.
+    pub fn defer_answer(&mut self, now: i64) {
+        if let Some(asked) = &mut self.asked {
+            asked.due = asked.due.map(|_| now + PAUSE_MS);
+        }
+    }
+
     /// Begins a case, or goes on with one.
     pub fn begin_case(&mut self, case: CaseRequest, now: i64) {
         self.case = Some(case);

@@ -170,6 +170,7 @@ impl Station {
             | Effect::Open(_)
             | Effect::AllCases
             | Effect::Change(..)
+            | Effect::SkipFields(..)
             | Effect::Quit => None,
         });
         given.flatten().collect()

@@ -85,3 +85,14 @@ fn timeout_records_that_no_reason_was_given() {
     assert_eq!(world.agent("amy"), AgentState::Ready);
     assert_eq!(reasons(&world, call), [FieldSkipReason::NoneGiven]);
 }
+
+#[test]
+fn feature_codes_end_wrap_up_without_the_fields() {
+    for (site, code) in [(site(), "*14"), (house(), "*161")] {
+        let mut world = requiring_city(site);
+        let call = talked(&mut world);
+        world.call("1001", code);
+        assert_eq!(world.agent("amy"), AgentState::Ready, "{code}");
+        assert_eq!(reasons(&world, call), [FieldSkipReason::NoneGiven]);
+    }
+}

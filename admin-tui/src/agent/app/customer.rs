@@ -7,6 +7,7 @@ use super::super::keys::AgentKeyAction;
 use super::super::talk::{self, FieldPrompt};
 use super::super::words::Text;
 use super::lead::lead_summary;
+use super::required::SKIP_REASONS;
 use super::{App, Effect, Mode};
 use crate::error::{self, Failure};
 
@@ -132,6 +133,7 @@ impl App {
                 let secrets = self.desk.secrets.iter();
                 secrets.map(|one| one.title.clone()).collect()
             }
+            AgentKeyAction::SkipFields => SKIP_REASONS.map(|(_, label)| word(label)).into(),
             AgentKeyAction::Never => vec![word(Text::NeverSure)],
             AgentKeyAction::CloseCase => vec![word(Text::CloseSure)],
             _ => Vec::new(),
@@ -183,6 +185,7 @@ impl App {
                 let secret = Some(self.desk.secrets.get(place)?.name.clone());
                 return Some(give(Action::CallSecret { call, secret }));
             }
+            AgentKeyAction::SkipFields => return Some(vec![self.skip_fields(place)?]),
             AgentKeyAction::Never => {
                 let call = self.desk.call.as_ref()?.id.clone();
                 return Some(give(Action::OptOut { call }));

@@ -6,7 +6,7 @@ use strowger_api::{Case, ComputedValue, Desk, DeskRecord, DeskTask};
 
 use super::super::app::{App, Mode, lead_summary};
 use super::super::cases::{due_at, is_overdue};
-use super::super::desk::DeskStage;
+use super::super::desk::{DeskStage, required_fields};
 use super::super::keys::{self, AgentKeyAction};
 use super::super::talk::{case_label, open_cases};
 use super::super::words::Text;
@@ -92,6 +92,20 @@ pub(super) fn rows(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     rows.extend(lead(app));
     rows.extend(unfinished(app));
     rows
+}
+
+/// The required fields that prolong wrap-up.
+pub(super) fn required(app: &App) -> Option<Row> {
+    let titles: Vec<&str> = required_fields(&app.desk)
+        .iter()
+        .map(|one| one.title.as_str())
+        .collect();
+    let text = format!(
+        " {}: {}",
+        Text::Required.say(app.language),
+        titles.join(", ")
+    );
+    (!titles.is_empty()).then(|| Row::Told(text, Vec::new()))
 }
 
 /// Whether the secret digits were right for which the agent has asked, the last ones first.

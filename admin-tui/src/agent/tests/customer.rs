@@ -478,3 +478,44 @@ fn a_leads_name_and_columns_are_shown_escaped() {
     );
     assert!(!screen.contains('\u{1b}'));
 }
+
+#[test]
+fn required_field_is_saved_on_enter_or_skipped_with_a_reason() {
+    let mut desk = known(wrap_up());
+    desk["wrap_up"]["missing_fields"] =
+        json!([{"name": "city", "title": "City", "editable": true}]);
+    let mut station = Station::at(desk);
+    let screen = station.screen(80, 24).concat();
+    assert!(
+        screen.contains("Required: City") && screen.contains("z skip"),
+        "{screen}"
+    );
+    let sent = station.keys("1");
+    assert!(
+        matches!(
+            sent[..],
+            [Action::EndTalk {
+                done: Some(false),
+                ..
+            }]
+        ),
+        "{sent:?}"
+    );
+
+    station.keys("eBo");
+    station.now += 5_000;
+    assert!(station.commands(Msg::Tick).is_empty());
+    let sent = station.keys("nn\n");
+    assert!(
+        matches!(&sent[..], [Action::KeyField { field, value, .. }] if field == "city" && value == "Bonn"),
+        "{sent:?}"
+    );
+
+    station.keys("z");
+    let digit = KeyEvent::new(KeyCode::Char('3'), KeyModifiers::NONE);
+    let effects = station.app.handle(Msg::Key(digit), station.now);
+    assert!(
+        matches!(&effects[..], [Effect::SkipFields(_, skip), ..] if skip.reason == "disconnected"),
+        "{effects:?}"
+    );
+}

@@ -69,6 +69,23 @@ impl State {
         Ok(Reply::Done)
     }
 
+    /// Skips the fields for an agent who wraps up by feature code, since a phone cannot enter them.
+    pub(crate) fn waive_required_fields(
+        &mut self,
+        key: &TenantKey<AgentId>,
+    ) -> Result<(), Rejection> {
+        let call = self
+            .agents
+            .get(key)
+            .filter(|agent| !agent.missing_fields().is_empty() && !agent.awaits_outcome())
+            .and_then(|agent| agent.workplace.last.as_ref())
+            .map(|last| last.call);
+        if let Some(call) = call {
+            self.skip_required_fields(key, call, FieldSkipReason::NoneGiven)?;
+        }
+        Ok(())
+    }
+
     /// An unidentified caller has none of the fields. A field that has left the site is no longer required.
     fn unset_fields(&self, rows: &dyn Rows, tenant: &TenantId, talk: &LastTalk) -> Vec<String> {
         let customer = talk

@@ -100,9 +100,15 @@ impl State {
                 let reason = reason.ok_or_else(|| Rejection::NotFound(String::from("reason")))?;
                 self.pause(agent, reason)
             }
-            FeatureCode::Ready => self.set_ready(agent),
+            FeatureCode::Ready => {
+                self.waive_required_fields(agent)?;
+                self.set_ready(agent)
+            }
             FeatureCode::ExtendWrapUp => self.extend_wrap_up(agent, limits::WRAP_EXTENSION_MS),
-            FeatureCode::Outcome(place) => self.dial_outcome(agent, *place),
+            FeatureCode::Outcome(place) => {
+                self.dial_outcome(agent, *place)?;
+                self.waive_required_fields(agent)
+            }
             FeatureCode::Help => self.request_help(agent, String::new()),
             FeatureCode::State => Ok(()),
             // The node has found no number to put in its place.

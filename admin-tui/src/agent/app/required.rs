@@ -1,0 +1,67 @@
+//! Required customer fields at wrap-up: asking for them, and skipping them with a reason.
+
+use strowger_api::{Action, FieldSkipRequest, MissingField};
+
+use super::super::desk::{DeskStage, required_fields};
+use super::super::words::Text;
+use super::{App, Effect, Mode};
+
+/// The API's skip reasons, with their labels.
+pub(super) const SKIP_REASONS: [(&str, Text); 4] = [
+    ("refused", Text::SkipRefused),
+    ("unknown", Text::SkipUnknown),
+    ("disconnected", Text::SkipDisconnected),
+    ("not_applicable", Text::SkipNotApplicable),
+];
+
+impl App {
+    /// Moves the first required field to the front of the screen pop's questions.
+    pub(super) fn prompt_for_required_field(&mut self) {
+        let required = required_fields(&self.desk)
+            .iter()
+            .find(|one| one.editable)
+            .cloned();
+        if DeskStage::from_desk(&self.desk) == DeskStage::WrapUp
+            && let Some(required) = required
+            && let Some(card) = &mut self.desk.card
+        {
+            let missing = &mut card.standing.missing;
+            let field = match missing.iter().position(|one| one.name == required.name) {
+                Some(index) => missing.remove(index),
+                None => MissingField {
+                    name: required.name,
+                    title: required.title,
+                    choices: required.choices,
+                    ..MissingField::default()
+                },
+            };
+            missing.insert(0, field);
+            self.desk.can.push("key_field".to_owned());
+        }
+    }
+
+    /// Autosaving a partial value would end wrap-up while the agent is still typing.
+    pub(super) fn defer_required_answer(&mut self, now: i64) {
+        if self.mode == Mode::Missing && !required_fields(&self.desk).is_empty() {
+            self.talk.defer_answer(now);
+        }
+    }
+
+    /// Submits an outcome. With fields missing, a request that also ends wrap-up would be refused whole.
+    pub(super) fn submit_outcome(&mut self, outcome: String, note: Option<String>) -> Effect {
+        let mut actions = self.talk.submit(Some(outcome), note);
+        if let Some(Action::EndTalk { done, .. }) = actions.last_mut() {
+            *done = Some(required_fields(&self.desk).is_empty());
+        }
+        Effect::Give(actions)
+    }
+
+    /// Skips the fields for the reason at this index.
+    pub(super) fn skip_fields(&self, index: usize) -> Option<Effect> {
+        let request = FieldSkipRequest {
+            reason: SKIP_REASONS.get(index)?.0.to_owned(),
+            call: Some(self.desk.wrap_up.as_ref()?.call.clone()),
+        };
+        Some(Effect::SkipFields(self.desk.agent.clone(), request))
+    }
+}
