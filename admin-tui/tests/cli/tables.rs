@@ -216,3 +216,22 @@ fn refused_cases_are_kept_with_the_reason_and_sent_again() {
     let unknown = takes.run(&["case", "import", &path]);
     assert_eq!(code(&unknown), 5, "{}", stderr(&unknown));
 }
+
+#[test]
+fn case_import_runs_actions_only_on_request() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let path = folder.path().join("open.csv").display().to_string();
+    std::fs::write(&path, "Kind,Subject\nrepair,Router\n").expect("written");
+    for flags in [&["--run-actions"][..], &[]] {
+        let node = TinyNode::start(&[
+            ("GET /v1/cases/kinds", 200, "[]"),
+            ("GET /v1/cluster", 200, "{}"),
+            ("POST /v1/cases", 200, "{}"),
+        ]);
+        let output = node.run(&[&["case", "import", &path][..], flags].concat());
+        assert_eq!(code(&output), 0, "{}", stderr(&output));
+        let sent = node.asked().concat();
+        assert!(sent.contains("Router"), "{sent}");
+        assert_eq!(sent.contains(r#""skip_actions":true"#), flags.is_empty());
+    }
+}

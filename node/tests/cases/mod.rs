@@ -135,3 +135,17 @@ async fn mistakes_about_a_case_are_told_and_change_nothing() {
     assert_eq!(bench.get("/v1/cases?state=all").await["cases"], json!([]));
     bench.context.stop.cancel();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn opening_runs_actions_unless_the_request_skips_them() {
+    let bench = bench().await;
+    let kind = "[[case]]\nname = 'repair'\nactions = [{name = 'park', on = 'opened', state = 'waiting'}]\n";
+    let site = upload(&format!("{SITE}{kind}"), &[], false);
+    let (status, _, text) = bench.ask("POST", "/v1/site", Some(&site)).await;
+    assert_eq!(status, 200, "{text}");
+    for (skip, state) in [(None, "waiting"), (Some(true), "open")] {
+        let request = json!({"kind": "repair", "skip_actions": skip});
+        let (_, case, text) = bench.ask("POST", "/v1/cases", Some(&request)).await;
+        assert_eq!(case["state"], state, "{text}");
+    }
+}

@@ -35,7 +35,7 @@ fn workshop() -> (World, [CaseId; 3]) {
     (world, ids)
 }
 
-fn slot(start: u64) -> AppointmentSlot {
+pub fn slot(start: u64) -> AppointmentSlot {
     AppointmentSlot {
         station: "north".to_owned(),
         start: TimeMs(start),

@@ -1,6 +1,7 @@
 //! Case actions run once, fail visibly, and stay quiet in imports and restores.
 
 use strowger_core::conversation::{Medium, MessageId, read};
+use strowger_core::crm::case::appointment::{AppointmentChange, StationSpec};
 use strowger_core::crm::case::{
     ActionResult, ActionRun, CaseAction, CaseEdit, CaseEffect, CaseOwner, CaseSpec, CaseState,
     CaseTrigger, NewCase, SlaDuration,
@@ -12,7 +13,9 @@ use strowger_core::site::{AccountSpec, WebhookSpec};
 use strowger_core::state::command::{Command, CrmChange, Rejection, Reply};
 use strowger_core::time::TimeMs;
 
+use crate::appointments::slot;
 use crate::cases::{case, edit, for_lee, open, turn};
+use crate::clock::boot_a_year_ahead;
 use crate::crm::{LEE, crm, profile, put};
 use crate::harness::World;
 use crate::tasks::{check_counts, world_with};
@@ -28,12 +31,21 @@ fn world(actions: Vec<CaseAction>) -> World {
             ..CaseSpec::default()
         };
         site.records.cases.insert("repair".into(), spec);
-        let account = AccountSpec {
-            queue: "support".into(),
-            ..AccountSpec::new(Medium::Sms)
-        };
-        site.accounts
-            .insert(AccountId::new(Medium::Sms, "main"), account);
+        for medium in [Medium::Sms, Medium::Email] {
+            let account = AccountSpec {
+                queue: "support".into(),
+                ..AccountSpec::new(medium)
+            };
+            site.accounts
+                .insert(AccountId::new(medium, "main"), account);
+        }
+        site.records.stations.insert(
+            "north".to_owned(),
+            StationSpec {
+                remind: Some(SlaDuration::hours(2)),
+                ..StationSpec::default()
+            },
+        );
         site.webhooks.insert(
             "acme".into(),
             WebhookSpec {
@@ -251,4 +263,104 @@ fn closing_ends_the_callback_but_not_the_survey_task() {
     }
     assert_eq!(case(&world, id).actions.len(), 1);
     assert_eq!(check_counts(&world).remaining(), 1);
+}
+
+#[test]
+fn emails_go_to_the_customer_or_a_valid_third_party() {
+    let email = |name: &str, to: Option<&str>| CaseAction {
+        to: to.map(str::to_owned),
+        subject: "Repair\n{id}".to_owned(),
+        text: "It is {state}.".to_owned(),
+        ..action(
+            name,
+            CaseTrigger::Opened,
+            CaseEffect::Message(AccountId::new(Medium::Email, "main")),
+        )
+    };
+    let mut world = world(vec![
+        email("customer", None),
+        email("dealer", Some("Dealer@example.com")),
+        email("invalid", Some("{id}")),
+    ]);
+    let mut lee = profile("lee", &[LEE]);
+    lee.fields
+        .insert("email".to_owned(), "lee@example.com".to_owned());
+    put(&mut world, lee);
+    let id = open(&mut world, for_lee("repair"));
+    let runs = case(&world, id).actions;
+    for (run, address) in runs.iter().zip(["lee@example.com", "dealer@example.com"]) {
+        let Some(ActionResult::Done(made)) = &run.result else {
+            panic!("{run:?}")
+        };
+        let message = MessageId::parse(made).expect("a message");
+        let row = read::conversation(&world.copy.rows, message.conversation).expect("stored");
+        assert_eq!(row.party.address, address);
+        assert_eq!(row.subject, format!("Repair {id}"));
+        assert_eq!(row.customer, Some("lee".into()));
+    }
+    assert_eq!(texts(&world, id), ["It is open."; 2]);
+    assert_eq!(job_state(&world, &runs[2]), Some(JobState::Failed));
+}
+
+#[test]
+fn rescheduling_cancels_the_reminder_task() {
+    let trigger = CaseTrigger::AppointmentReminder;
+    let direct = action("call", trigger, CaseEffect::Task("check".into()));
+    let chained = CaseAction {
+        on: None,
+        after: Some("sms".to_owned()),
+        ..direct.clone()
+    };
+    for call in [direct, chained] {
+        let mut world = world(vec![sms(trigger, "See you"), call]);
+        let (id, now) = (open(&mut world, for_lee("repair")), world.now);
+        for (change, hours) in [
+            (AppointmentChange::Book(slot(now + 3 * HOUR)), 1),
+            (AppointmentChange::Reschedule(slot(now + 5 * HOUR)), 2),
+            (AppointmentChange::Cancel, 0),
+        ] {
+            crm(&mut world, CrmChange::Appointment(id, change));
+            assert_eq!(check_counts(&world).remaining(), 0);
+            world.advance(hours * HOUR);
+            assert_eq!(check_counts(&world).remaining() == 1, hours > 0);
+        }
+    }
+}
+
+#[test]
+fn clock_jump_withholds_outbound_actions_until_the_date_is_confirmed() {
+    let mut world = world(vec![
+        sms(CaseTrigger::Overdue, "Sorry"),
+        action(
+            "post",
+            CaseTrigger::Overdue,
+            CaseEffect::Webhook("erp".into()),
+        ),
+        action(
+            "escalate",
+            CaseTrigger::Overdue,
+            CaseEffect::Assign(CaseOwner::Agent("bob".into())),
+        ),
+    ]);
+    let missed = open(&mut world, for_lee("repair"));
+    boot_a_year_ahead(&mut world);
+    world.advance(2 * HOUR);
+    world.propose(Command::ConfirmDate(TimeMs(world.now)));
+    let due = Some(TimeMs(world.now + HOUR));
+    let later = open(
+        &mut world,
+        NewCase {
+            due,
+            ..for_lee("repair")
+        },
+    );
+    world.advance(2 * HOUR);
+    let runs = case(&world, missed).actions;
+    let states: Vec<_> = runs.iter().map(|run| job_state(&world, run)).collect();
+    assert_eq!(
+        states,
+        [Some(JobState::Unknown), Some(JobState::Unknown), None]
+    );
+    assert!(texts(&world, missed).is_empty());
+    assert_eq!(texts(&world, later), ["Sorry"]);
 }

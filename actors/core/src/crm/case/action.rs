@@ -185,6 +185,14 @@ impl CaseAction {
 }
 
 impl CaseSpec {
+    /// The trigger at the head of an action's `after` chain.
+    pub(crate) fn root_trigger(&self, action: &str) -> Option<CaseTrigger> {
+        let named = |name: &str| self.actions.iter().find(|one| one.name == name);
+        std::iter::successors(named(action), |one| named(one.after.as_deref()?))
+            .take(self.actions.len())
+            .find_map(|one| one.on)
+    }
+
     /// The action that a job runs, unless the site has removed it or changed its target.
     pub fn action_of(&self, queue: &QueueId, job: &Job) -> Option<&CaseAction> {
         let (_, name) = job.item.split_once('.')?;

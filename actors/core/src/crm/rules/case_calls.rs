@@ -78,16 +78,11 @@ impl State {
             let spec = self
                 .site(&case.tenant)
                 .and_then(|site| site.case_kind(&case.content.kind));
-            let is_outdated = spec
-                .into_iter()
-                .flat_map(|spec| &spec.actions)
-                .any(|action| {
-                    action.name == task.why
-                        && matches!(
-                            action.on,
-                            Some(CaseTrigger::Booked | CaseTrigger::AppointmentReminder)
-                        )
-                });
+            let trigger = spec.and_then(|spec| spec.root_trigger(&task.why));
+            let is_outdated = matches!(
+                trigger,
+                Some(CaseTrigger::Booked | CaseTrigger::AppointmentReminder)
+            );
             if is_outdated || task.data.appointment.is_some() {
                 self.end_task(rows, task, "the appointment has changed".to_owned());
             }
