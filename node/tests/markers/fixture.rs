@@ -177,6 +177,7 @@ impl Fixture {
         let (target, body) = rest.split_once(' ').unwrap_or((rest, ""));
         match verb {
             "LET" => return Ok(json!({"id": rest})),
+            "ITEM" => return Ok(json!({"id": rest.rsplit('/').next()})),
             "SLEEP" => tokio::time::sleep(Duration::from_millis(target.parse().expect("ms"))).await,
             "AUDIO" => {
                 bench

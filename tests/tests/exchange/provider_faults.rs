@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use self::kinds::{KINDS, Kind};
+use self::kinds::{CASE, KINDS, Kind};
 use self::provider::{Fault, Outage, Provider};
 use self::snapshot::Snapshot;
 use self::workload::Workload;
@@ -93,6 +93,12 @@ fn empty_success() {
 
 #[test]
 fn lost_reply() {
+    Row::short(Fault::LostReply).finish();
+}
+
+#[test]
+#[ignore = "make test-long PART=providers"]
+fn lost_reply_with_case_actions() {
     Row::start(Fault::LostReply, 1).finish();
 }
 
@@ -153,8 +159,17 @@ struct Row {
 
 impl Row {
     fn start(fault: Fault, nodes: u8) -> Self {
+        Self::with_kinds(KINDS.iter(), fault, nodes)
+    }
+
+    /// A row of `make test`, which leaves case actions to the long tests.
+    fn short(fault: Fault) -> Self {
+        Self::with_kinds(KINDS.iter().filter(|kind| kind.source != CASE), fault, 1)
+    }
+
+    fn with_kinds(kinds: impl Iterator<Item = &'static Kind>, fault: Fault, nodes: u8) -> Self {
         let cell = |kind: &'static Kind| Arc::new(Provider::new(kind, fault));
-        let cells: Vec<_> = KINDS.iter().map(cell).collect();
+        let cells: Vec<_> = kinds.map(cell).collect();
         let workload = Workload::start(&cells, nodes);
         Self {
             workload,

@@ -1,6 +1,6 @@
 //! The expected result of each cell.
 
-use super::kinds::{ITEMS, Protocol};
+use super::kinds::{CASE_ONCE, ITEMS, Protocol};
 use super::mocks;
 use super::provider::{Fault, Outage, Provider, RETRY_AFTER, Reply};
 use super::snapshot::State::{Done, Failed, Pending, Unknown};
@@ -92,14 +92,17 @@ fn outcome(cell: &Provider, name: &str, Item { state, row, .. }: &Item) -> Check
 
 fn allowed_states(cell: &Provider, item: &str) -> &'static [State] {
     use Protocol::{Bot, Sip, Smpp, Smtp, Twilio};
+    let is_at_most_once = cell.kind.name == CASE_ONCE;
     match (cell.fault, cell.kind.protocol) {
         // Other items than the victim may be in flight too.
         (Fault::NodeKill, Smtp | Smpp | Twilio | Sip | Bot) => &[Done, Unknown],
+        (Fault::NodeKill, _) if is_at_most_once => &[Done, Unknown],
         // HTTP 500 does not say whether the text was queued.
         (Fault::Outage(Outage::InternalError), Twilio) => &[Done, Unknown],
         _ if cell.victim().as_deref() != Some(item) => &[Done],
         (Fault::BadItem, _) if !cell.has_recovered() => &[Failed],
         (Fault::LostReply, Smtp | Smpp | Twilio) | (Fault::EmptySuccess, Twilio) => &[Unknown],
+        (Fault::LostReply | Fault::Stall, _) if is_at_most_once => &[Unknown],
         // A session that breaks off early has not reached its callee.
         (Fault::LostReply, Bot) => &[Failed],
         (Fault::Stall, Smtp | Smpp | Twilio) => &[Done, Unknown],

@@ -11,8 +11,12 @@ pub const ITEMS: u8 = 4;
 pub const MARKER: &str = "49306234";
 /// The host of the node file's mail server.
 pub const RELAY: u8 = 104;
+/// The source of case actions.
+pub const CASE: Source = Job("case");
+/// A case action whose receiver does not deduplicate.
+pub const CASE_ONCE: &str = "case_once";
 
-pub static KINDS: [Kind; 19] = [
+pub static KINDS: [Kind; 21] = [
     kind("ordered", Job("webhook"), Webhook, "SW0672", 101),
     kind("concurrent", Job("webhook"), Webhook, "SW0672", 102),
     kind("crm", Job("crm"), Webhook, "SW0665", 103),
@@ -38,6 +42,8 @@ pub static KINDS: [Kind; 19] = [
     kind("preview", Dialer, Sip, "SW0634", 115),
     kind("progressive", Dialer, Sip, "SW0634", 116),
     kind("predictive", Dialer, Sip, "SW0634", 117),
+    kind("case_idempotent", CASE, Webhook, "SW1288", 118),
+    kind(CASE_ONCE, CASE, Webhook, "SW1288", 119),
 ];
 
 pub struct Kind {
@@ -122,6 +128,7 @@ impl Kind {
     pub fn target(&self) -> Option<String> {
         let prefix = match (self.source, self.protocol) {
             (Job("webhook"), _) | (_, Sip) => "",
+            (CASE, _) => "webhook:",
             (Job(_), _) | (_, Bot) => return None,
             (_, Smtp) => "email:",
             (_, Messenger) => "connector:",
@@ -131,7 +138,19 @@ impl Kind {
     }
 
     pub fn site_sections(&self) -> String {
-        self.provider_sections() + &self.campaign_sections()
+        self.provider_sections() + &self.campaign_sections() + &self.case_section()
+    }
+
+    fn case_section(&self) -> String {
+        if self.source != CASE {
+            return String::new();
+        }
+        let (name, idempotent) = (self.name, self.name != CASE_ONCE);
+        let effect = format!("webhook = '{name}', idempotent = {idempotent}");
+        self.section(
+            "case",
+            &format!("actions = [{{name = 'order', on = 'opened', {effect}}}]"),
+        )
     }
 
     fn provider_sections(&self) -> String {
@@ -163,6 +182,7 @@ impl Kind {
                 "report",
                 "every = 'day'; format = 'csv'; email = ['in@report.example']".to_owned(),
             ),
+            (CASE, _) => ("webhook", format!("url = {endpoint}; events = []")),
             (_, S3) => return String::new(),
             (_, Webhook) => ("crm", format!("calls = {endpoint}; queues = ['main']")),
             (_, SpeechToText) => ("transcription", format!("url = {endpoint}")),

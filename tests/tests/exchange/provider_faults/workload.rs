@@ -12,7 +12,7 @@ use strowger_tests::phone::Phone;
 use strowger_tests::poll::eventually;
 use strowger_tests::tone;
 
-use super::kinds::{ITEMS, Kind, Protocol, RELAY, Source, caller};
+use super::kinds::{CASE, ITEMS, Kind, Protocol, RELAY, Source, caller};
 use super::provider::Provider;
 use super::snapshot::Snapshot;
 use super::{PHASE_TIMEOUT, mocks};
@@ -152,6 +152,7 @@ impl Workload {
     fn enqueue(&self, kind: &Kind, item: u8) {
         let to = kind.recipient(item);
         let (path, body) = match (kind.source, kind.protocol) {
+            (CASE, _) => ("/v1/cases", json!({"kind": kind.name})),
             (Source::Job(_), _) => return,
             (Source::Outbox, protocol) => {
                 let subject = if protocol == Protocol::Smtp {

@@ -8,7 +8,7 @@ use strowger_tests::mock_server::{Request, Response, serve_http};
 use strowger_tests::tone;
 
 use crate::provider_faults::kinds::Protocol::{Messenger, S3, SpeechToText, Twilio};
-use crate::provider_faults::kinds::{ITEMS, Protocol, caller, recipient_in};
+use crate::provider_faults::kinds::{CASE_ONCE, ITEMS, Protocol, caller, recipient_in};
 use crate::provider_faults::provider::{Outage, Provider, RETRY_AFTER, Reply};
 
 /// The status, the provider's error code and its message.
@@ -79,6 +79,7 @@ fn respond(cell: &Provider, objects: &Objects, request: Request) -> Option<Respo
             _ => Response::new(200, r#"{"text": ""}"#),
         });
     };
+    let id = id.filter(|_| cell.kind.name != CASE_ONCE);
     let reply = cell.accept(&item, id.as_deref());
     if protocol == S3 && cell.delivers(reply) {
         objects().insert(request.path, request.body);
@@ -116,7 +117,9 @@ fn identify(protocol: Protocol, request: &Request) -> Option<(String, Option<Str
         Twilio => (recipient_in(&String::from_utf8_lossy(&request.body))?, None),
         Messenger => (recipient_in(&field("to")?)?, field("id")),
         _ => (
-            field("entity").or_else(|| field("call"))?,
+            field("entity")
+                .or_else(|| field("call"))
+                .or_else(|| json["case"]["id"].as_str().map(str::to_owned))?,
             request.headers.get("webhook-id").cloned(),
         ),
     })
