@@ -19,7 +19,7 @@ operations! {
         "customer show" [House, No, Own], Standard, errors [404];
     /// Records an on-site visit in a customer's contact history.
     customer_visit(id): POST "/v1/customers/{id}/visits" body(NewVisit) -> Interaction,
-        "customer visit" [All, No, Own], Standard, errors [400, 404, 409], ui [Hidden];
+        "customer visit" [All, No, Own], Standard, errors [400, 404, 409];
     /// Creates a customer with a generated id.
     customer_create(): POST "/v1/customers" body(CustomerProfile) -> Customer,
         "customer create" [All, No, No], Standard, errors [400],
