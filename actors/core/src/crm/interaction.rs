@@ -208,8 +208,8 @@ pub struct PastContact {
 }
 
 impl PastContact {
-    /// This bit is set in the ids of contacts from files. No log gets so long that a minted id has it.
-    const FROM_FILE: u64 = 1 << 63;
+    /// This bit is set in the ids of visits and of contacts from files. No log gets so long that a minted id has it.
+    pub const FROM_FILE: u64 = 1 << 63;
 
     /// The id of the contact that has this id in the company's own system. The next file leads to the same one.
     pub fn id(own: &str) -> InteractionId {

@@ -1,10 +1,10 @@
-//! Customers, records and cases.
+//! Customers, records, cases and on-site visits.
 
 use std::iter::once;
 
 use strowger_core::crm::case::appointment::Appointment;
 use strowger_core::crm::customer::read_customer;
-use strowger_core::crm::{Case, Customer, Record};
+use strowger_core::crm::{Case, Channel, Customer, Interaction, Record};
 use strowger_core::ids::CallId;
 use strowger_core::number::E164;
 use strowger_core::ports::RowsRead;
@@ -176,6 +176,39 @@ table! {
         client: Text = row.content.client,
         _id: Integer = row.id.0,
     }
+}
+
+table! {
+    /// One row per on-site visit, including the completed appointments of known customers.
+    ON_SITE_VISITS "on_site_visits" from [Interaction], Customer, [on ["customer_id"], on ["started_at"]];
+    fn visit_row(projector: &Projector, rows: &dyn RowsRead, row: &Interaction) {
+        /// The ID, unique within the customer.
+        visit_id: Text = row.id,
+        /// The customer.
+        customer_id: Text as Customer = row.customer,
+        /// The start.
+        started_at: Time = row.at,
+        /// The local day of `started_at`.
+        local_date: Date = projector.local(row.at).date(),
+        /// `in` if the customer came to you, `out` if you went to the customer.
+        direction: Text = row.direction.as_str(),
+        /// The duration, if it was recorded.
+        duration_s: Real = (row.talk_ms > 0).then(|| seconds(row.talk_ms)),
+        /// Who met the customer.
+        agent: Text = row.agent,
+        /// The outcome.
+        outcome: Text = row.outcome,
+        /// The customer's client.
+        client: Text = read_customer(rows, &row.tenant, &row.customer).and_then(|one| one.profile.client),
+    }
+}
+
+pub(super) fn project_visit(
+    projector: &Projector,
+    rows: &dyn RowsRead,
+    row: &Interaction,
+) -> Vec<Row> {
+    Vec::from_iter((row.channel == Channel::Visit).then(|| visit_row(projector, rows, row)))
 }
 
 pub(super) fn project_customer(row: &Customer) -> Vec<Row> {

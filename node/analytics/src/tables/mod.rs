@@ -51,6 +51,7 @@ pub static ALL: &[&TableDecl] = &[
     &crm::CASES,
     &crm::CASE_CALLS,
     &crm::APPOINTMENTS,
+    &crm::ON_SITE_VISITS,
     &site::AGENTS,
     &site::QUEUES,
     &site::CAMPAIGNS,

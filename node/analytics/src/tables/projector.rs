@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use serde::de::DeserializeOwned;
+use strowger_core::crm::PastContact;
 use strowger_core::crm::merge::merged_id_of;
 use strowger_core::encoding::decode;
 use strowger_core::ids::ReviewId;
@@ -27,6 +28,7 @@ pub const SOURCES: &[Table] = &[
     Table::Customer,
     Table::Record,
     Table::Case,
+    Table::Interaction,
     Table::LeadList,
     Table::Task,
     Table::Conversation,
@@ -125,6 +127,7 @@ impl Projector {
             Table::Customer => crm::project_customer(&read(value)?),
             Table::Record => vec![crm::record_row(self, &read(value)?)],
             Table::Case => crm::project_case(self, rows, &read(value)?),
+            Table::Interaction => crm::project_visit(self, rows, &read(value)?),
             Table::Site if site::is_current(rows, key) => site::project(&read(value)?),
             _ => Vec::new(),
         })
@@ -143,6 +146,10 @@ pub fn is_projected(table: Table, key: &[u8]) -> bool {
     match table {
         Table::Interval => agents::interval_of(key).is_some(),
         Table::Merged => merged_id_of(key).is_some(),
+        // The key ends with the inverted ID, which rules out calls and conversations.
+        Table::Interaction => key
+            .last_chunk()
+            .is_some_and(|id| !u64::from_be_bytes(*id) & PastContact::FROM_FILE != 0),
         _ => SOURCES.contains(&table),
     }
 }
@@ -160,12 +167,15 @@ pub fn dependents(table: Table, key: &[u8]) -> Vec<Dependency> {
                 (&conversations::CONVERSATIONS, "merged_from"),
             ],
         ),
-        // A case may show its customer's number. The ID follows the tenant in the key.
+        // A case may show its customer's number, and a visit their client. The ID follows the tenant in the key.
         Table::Customer => (
             key.splitn(2, |byte| *byte == 0)
                 .nth(1)
                 .map(|id| String::from_utf8_lossy(id).into_owned()),
-            vec![(&crm::CASES, "customer_id")],
+            vec![
+                (&crm::CASES, "customer_id"),
+                (&crm::ON_SITE_VISITS, "customer_id"),
+            ],
         ),
         // Reviews are stored newest first.
         Table::Review => (

@@ -47,7 +47,7 @@ pub enum QueryKind {
 /// What a login sees of the reporting tables: no more than through the rest of the API.
 pub fn viewer(state: &State, role: Role, scope: &AccessScope, mask: &Mask) -> Viewer {
     let may_list = |source: &Table| match source {
-        Table::Customer => ops::customer_list::OPERATION.permits(role, scope),
+        Table::Customer | Table::Interaction => ops::customer_list::OPERATION.permits(role, scope),
         Table::Record => ops::record_list::OPERATION.permits(role, scope),
         Table::Case => ops::case_list::OPERATION.permits(role, scope),
         Table::Task => ops::task_list::OPERATION.permits(role, scope),

@@ -1,7 +1,8 @@
 //! The standard reports on customers, records, cases and leads.
 
 use strowger_core::crm::case::{CaseChange, CaseEdit, CaseSpec, CaseState, NewCase};
-use strowger_core::crm::keys;
+use strowger_core::crm::interaction::OnSiteVisit;
+use strowger_core::crm::{Direction, keys};
 use strowger_core::demo::{DOMAIN, SyntheticDay, SyntheticLead};
 use strowger_core::outbound::task::NewTask;
 use strowger_core::ports::Table;
@@ -224,4 +225,27 @@ fn a_case_without_a_number_has_that_of_its_customer() {
     assert_eq!(found.expect("indexed").len(), 1);
     let key = keys::customer(&tenant(), &"ann".into());
     assert_eq!(dependents(Table::Customer, &key)[0].value, "ann");
+}
+
+#[test]
+fn a_corrected_visit_has_one_row() {
+    let mut centre = Centre::new(site());
+    for duration_ms in [60_000, 90_000] {
+        let visit = OnSiteVisit {
+            customer: "ann".into(),
+            reference: "job-1".to_owned(),
+            at: hour(0).before(duration_ms),
+            duration_ms,
+            direction: Direction::Out,
+            agent: Some("amy".into()),
+            outcome: None,
+            note: String::new(),
+        };
+        centre.crm(CrmChange::Visit(Box::new(visit)));
+    }
+    assert_eq!(
+        centre.query("SELECT customer_id, direction, duration_s, agent FROM on_site_visits"),
+        ["ann|out|90|amy"]
+    );
+    projection::assert_as_declared(&centre);
 }
