@@ -31,6 +31,11 @@ async fn run(fixture: &Fixture, token: &str, report: &str) -> Vec<String> {
     rows.concat()
 }
 
+fn team_lead(fixture: &Fixture, person: usize) -> Value {
+    let team = format!("{}-team", fixture.variables[person].get("agent"));
+    json!({"role": "team_lead", "name": team, "teams": [team]})
+}
+
 /// Returns the number of visible rows.
 async fn assert_same_rows(fixture: &Fixture, token: &str) -> usize {
     let context = &fixture.bench.context;
@@ -138,6 +143,7 @@ async fn saved_reports_obey_scope_and_masking() {
     for access in [
         supervisor("a", "client", json!("acme")),
         supervisor("b", "queues", json!([other])),
+        team_lead(&fixture, 2),
     ] {
         let seen = dump(&fixture, access).await;
         assert!(seen.contains(&other));
@@ -150,6 +156,7 @@ async fn saved_reports_obey_scope_and_masking() {
     for access in [
         supervisor("c", "client", json!("zeta")),
         supervisor("d", "queues", json!([own])),
+        team_lead(&fixture, 0),
     ] {
         let token = fixture.bench.token(access).await;
         assert!(assert_same_rows(&fixture, &token).await >= 5);

@@ -46,6 +46,23 @@ async fn team_lead_supervises_only_the_team_in_a_shared_queue() {
             "{board}"
         );
     }
+    for path in [
+        "/v1/queues",
+        "/v1/queues/main",
+        "/v1/board",
+        "/v1/reports/html",
+    ] {
+        let text = read(&bench, &day, path).await;
+        assert!(
+            text.contains("main") && !text.contains("\"c1\"") && !text.contains(">c1<"),
+            "{path}: {text}"
+        );
+    }
+    let enquiry = json!({"kind": "enquiry"});
+    let (_, case, text) = bench
+        .ask_as(Some(&day), "POST", "/v1/cases", Some(&enquiry))
+        .await;
+    assert_eq!(case["owner"], "team:day", "{text}");
     let pause = json!({"id": "x", "type": "agent_pause", "agent": "c1", "reason": ""});
     for (token, expected) in [(&day, 403), (&night, 200)] {
         assert_eq!(

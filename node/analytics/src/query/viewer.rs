@@ -19,13 +19,15 @@ pub struct Viewer {
     pub masking: Masking,
 }
 
-/// The scope of some queues or of a client.
+/// The scope of some queues, of some teams or of a client.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct RowFilter {
     /// A client's own name, by row id; `None` for queues.
     pub client: Option<NameRanges>,
     /// Queues, by row id.
     pub queues: NameRanges,
+    /// A team lead's agents, by row id. They select the history rows, and `queues` grants only totals.
+    pub members: Option<NameRanges>,
     /// Campaigns, by row id.
     pub campaigns: NameRanges,
     /// Agents, by time.
@@ -58,7 +60,7 @@ pub struct Masking {
 }
 
 impl RowFilter {
-    /// True if a call or conversation is in scope.
+    /// True if a call or conversation counts in the scope's totals.
     pub fn has_contact(
         &self,
         id: u64,

@@ -108,7 +108,17 @@ struct Sets(Vec<NameRanges>);
 impl Sets {
     fn condition(&mut self, scope: Scope, filter: &RowFilter) -> Option<String> {
         let ms = |time: &str| format!("CAST(round(unixepoch({time}, 'subsec') * 1000) AS INTEGER)");
-        let queues = &filter.queues;
+        let no_queues = NameRanges::default();
+        let queues = match (&filter.members, scope) {
+            (Some(members), Scope::Contact | Scope::Segment) => {
+                return Some(self.any(members, "t._agents", "t._id"));
+            }
+            (Some(members), Scope::QueuePart | Scope::Score) => {
+                return Some(self.any(members, "t.agent", "t._id"));
+            }
+            (None, _) | (_, Scope::Queue) => &filter.queues,
+            (Some(_), _) => &no_queues,
+        };
         Some(match (scope, &filter.client) {
             (Scope::Contact, None) => self.any(queues, "t._queues", "t._id"),
             (Scope::Segment, None) => self.any(queues, "coalesce(t.queue, t._queues)", "t._id"),

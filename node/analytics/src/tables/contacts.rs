@@ -108,3 +108,8 @@ pub(super) fn joined<'q>(queues: impl Iterator<Item = &'q QueueName>) -> String 
     let distinct: BTreeSet<&str> = queues.map(QueueName::as_str).collect();
     Vec::from_iter(distinct).join(",")
 }
+
+pub(super) fn joined_agents<'a>(agents: impl Iterator<Item = &'a AgentId>) -> String {
+    let distinct: BTreeSet<&str> = agents.map(AgentId::as_str).collect();
+    Vec::from_iter(distinct).join(",")
+}

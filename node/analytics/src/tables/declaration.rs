@@ -78,13 +78,13 @@ pub enum Sensitivity {
 /// The reader's rule for a table, with the columns that hold its inputs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
-    /// A call or conversation: `_id`, `client`, and the comma-separated `_queues` and `_routed_queues`.
+    /// A call or conversation: `_id`, `client`, and the comma-separated `_agents`, `_queues` and `_routed_queues`.
     Contact,
-    /// The part of one that counts for a single queue: the same columns, and `queue`.
+    /// The part of one that counts for a single queue: the same columns, `queue` and `agent`.
     QueuePart,
     /// A call's segment, which follows the call unless it has a `queue`.
     Segment,
-    /// A quality score: `_id`, `client` and `queue`.
+    /// A quality score: `_id`, `client`, `queue` and `agent`.
     Score,
     /// A campaign's history: `_id` and `campaign`.
     Campaign,

@@ -111,7 +111,7 @@ impl Reader {
         let now = self.now();
         let state = self.state();
         let mut list = view::acd::queues(&state, now);
-        list.retain(|queue| self.scope.sees(&state, ScopedResource::Queue(&queue.name)));
+        list.retain(|queue| self.scope.monitors_queue(&queue.name));
         list
     }
 

@@ -5,16 +5,18 @@ use strowger_core::security::access::Role;
 
 use super::access_scope::AccessScope;
 
-/// The supervisor operations that a team lead has, by name or first word. Each must confine itself to team members.
+/// The supervisor operations that a team lead has, by name or first word. Each must confine itself to team members
+/// and the statistics of their queues.
 #[rustfmt::skip]
 const TEAM_LEAD: &[&str] = &[
     "agent list", "agent show", "agent sign-in", "agent sign-out", "agent pause", "agent ready", "agent extend",
     "agent wrap-up end", "agent skip-fields", "agent help seen", "agent message", "shift list", "shift adherence",
     "call list", "call show", "call listen", "call hangup", "call outcome", "call note", "call history page", "cdr",
     "interaction list", "interaction show", "interaction transcript", "interaction attachment", "interaction preview",
-    "case list", "case show", "case edit", "case count", "case kinds", "appointment",
-    "review", "recording", "transcript show", "training list", "training report",
+    "case list", "case show", "case open", "case edit", "case count", "case kinds", "appointment",
+    "review", "recording", "transcript show", "transcript search", "training call", "training list", "training report",
     "figures", "overview", "board", "console updates", "queue list", "alarm list", "events", "search", "faq list",
+    "queue show", "report html", "report page", "report saved", "report run",
     "cluster show", "clock show", "ca export", "node addresses", "description of the interface",
 ];
 

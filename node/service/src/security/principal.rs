@@ -298,7 +298,9 @@ impl NodeContext {
         // Calls of others are not there for a client company: that is what each operation answers then. A
         // refusal would tell that there is such a call.
         let is_judged_later = bearer.scope.is_client_scope() && kind == "calls";
-        if !is_judged_later {
+        // `queue show` is a team lead's only operation on a queue, and selects from the monitored ones.
+        let is_monitoring = bearer.scope.teams().is_some() && path == "/v1/queues/{name}";
+        if !is_judged_later && !is_monitoring {
             let things = named.iter().map(|(_, value)| (kind, value.as_str()));
             self.permit_resources(bearer, things)?;
         }

@@ -331,6 +331,17 @@ impl Desk {
         let customer = customer.map(|text| reader.resolve_customer(site, &text));
         let number = non_blank(wish.number).map(|text| phone::parse(&site.numbering, &text));
         let owner = non_blank(wish.owner).map(|text| owner_named(site, &text));
+        // A team lead would not see an unowned case.
+        let team = reader
+            .scope
+            .teams()
+            .and_then(|teams| teams.names.first())
+            .filter(|_| {
+                site.case_kind(&kind)
+                    .is_some_and(|spec| spec.owner.is_none())
+            })
+            .cloned()
+            .map(CaseOwner::Team);
         // Below feature level 3, no type has actions and the field must stay unset.
         let has_actions = site
             .case_kind(&kind)
@@ -341,7 +352,7 @@ impl Desk {
             customer: customer.transpose()?,
             client: resolve_client(site, wish.client, None)?,
             number: number.transpose()?,
-            owner: owner.transpose()?,
+            owner: owner.transpose()?.or(team),
             due: self.optional(wish.due)?,
             call_back: self.call_back(wish.call_back)?,
             note: wish.note.unwrap_or_default(),

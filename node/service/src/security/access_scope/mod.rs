@@ -258,12 +258,11 @@ impl AccessScope {
     /// True if figures of this kind and name are not hidden.
     pub fn sees_stats(&self, state: &State, of: StatsGrouping, name: &str) -> bool {
         match of {
-            StatsGrouping::Queue => self.sees(state, ScopedResource::Queue(name)),
+            StatsGrouping::Queue => self.monitors_queue(name),
             StatsGrouping::Agent => self.sees(state, ScopedResource::Agent(name)),
-            StatsGrouping::Channel => self.sees(
-                state,
-                ScopedResource::Queue(strowger_statistics::channels::owner(name)),
-            ),
+            StatsGrouping::Channel => {
+                self.monitors_queue(strowger_statistics::channels::owner(name))
+            }
             StatsGrouping::AgentChannel => self.sees(
                 state,
                 ScopedResource::Agent(strowger_statistics::channels::owner(name)),
@@ -284,7 +283,7 @@ impl AccessScope {
     pub fn sees_subject(&self, state: &State, subject: &Subject) -> bool {
         match subject {
             Subject::Queue(queue) | Subject::ChannelQueue(_, queue) => {
-                self.sees(state, ScopedResource::Queue(queue.as_str()))
+                self.monitors_queue(queue.as_str())
             }
             Subject::Agent(agent) | Subject::ChannelAgent(_, agent) => {
                 self.sees(state, ScopedResource::Agent(agent.as_str()))
@@ -300,9 +299,7 @@ impl AccessScope {
         let about = finding.about.as_str();
         match finding.code.as_str() {
             _ if self.is_unrestricted() => true,
-            code::QUEUE_STARVED | code::QUEUE_THRESHOLD => {
-                self.sees(state, ScopedResource::Queue(about))
-            }
+            code::QUEUE_STARVED | code::QUEUE_THRESHOLD => self.monitors_queue(about),
             code::STORAGE_QUOTA | code::CHANNEL_QUOTA => {
                 self.sees_stats(state, StatsGrouping::Client, about)
             }

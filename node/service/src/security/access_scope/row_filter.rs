@@ -3,7 +3,7 @@
 use std::iter::{empty, once};
 use std::sync::Arc;
 
-use strowger_analytics::query::RowFilter;
+use strowger_analytics::query::{NameRanges, RowFilter};
 use strowger_core::ids::QueueName;
 use strowger_core::security::tenure::NameKind;
 use strowger_core::state::State;
@@ -16,6 +16,17 @@ impl AccessScope {
     /// All history of a queue name, to narrow a report.
     pub fn for_queue(name: &str) -> Self {
         Self::Queues([QueueName::from(name)].into(), Arc::default())
+    }
+
+    /// The row ids for which each agent of a team lead is in scope.
+    fn member_ranges(&self, bounds: impl Fn(&str) -> Vec<u64>) -> Option<NameRanges> {
+        let mut ranges = NameRanges::default();
+        for agent in &self.teams()?.agents {
+            ranges.add(agent.as_str(), bounds(agent.as_str()), |id| {
+                self.leads_at(agent, id)
+            });
+        }
+        Some(ranges)
     }
 
     /// `None` if nothing is hidden. Agents and portal users have no reports, so their filter passes nothing.
@@ -45,12 +56,12 @@ impl AccessScope {
             Self::Everything => return None,
             Self::Agent(..) | Self::Extension(_) => return Some(filter),
             Self::Queues(queues, _) => {
-                for queue in queues {
-                    filter
-                        .queues
-                        .add(queue.as_str(), ids(NameKind::Queue, queue.as_str()), |id| {
-                            self.had_queue(queue, id)
-                        });
+                filter.members = self.member_ranges(|name| ids(NameKind::Agent, name));
+                let served = self.teams().into_iter().flat_map(|teams| &teams.served);
+                for name in queues.iter().chain(served).map(QueueName::as_str) {
+                    filter.queues.add(name, ids(NameKind::Queue, name), |id| {
+                        self.sees_name_at(NameKind::Queue, name, id)
+                    });
                 }
             }
             Self::Client(part) => {

@@ -18,7 +18,7 @@ pub struct LedTeams {
     pub names: BTreeSet<TeamName>,
     /// Their members.
     pub agents: BTreeSet<AgentId>,
-    /// The queues that the members serve. They select scorecards, stations and FAQ, and are not in scope themselves.
+    /// The queues that the members serve. They select scorecards, stations and FAQ, and only their statistics are in scope.
     pub served: BTreeSet<QueueName>,
 }
 
@@ -54,6 +54,15 @@ impl AccessScope {
             Self::Queues(_, history) => history.teams.as_ref(),
             Self::Everything | Self::Client(_) | Self::Agent(..) | Self::Extension(_) => None,
         }
+    }
+
+    /// True if a queue's statistics are in scope. Its callers and history rows may not be.
+    pub fn monitors_queue(&self, name: &str) -> bool {
+        let queue = QueueName::from(name);
+        self.has_queue(&queue)
+            || self
+                .teams()
+                .is_some_and(|teams| teams.served.contains(&queue))
     }
 
     pub(super) fn leads_team(&self, team: &str) -> bool {

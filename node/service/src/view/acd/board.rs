@@ -69,7 +69,7 @@ pub fn board(
     alarms: Vec<api::Alarm>,
 ) -> api::Board {
     let seen = rolling::queues(state);
-    let seen = seen.filter(|(_, name)| by.scope.sees(state, ScopedResource::Queue(name.as_str())));
+    let seen = seen.filter(|(_, name)| by.scope.monitors_queue(name.as_str()));
     let seen: Vec<TenantQueue> = seen.collect();
     let agents = agents(state, by, census, &seen);
     let queues = seen.iter().map(|key| {
@@ -111,7 +111,7 @@ pub fn board(
     }
 }
 
-/// Adds the callers and the trend of a queue, which must be in scope.
+/// Adds the callers and the trend of a queue, whose statistics must be in scope. A team lead gets no callers.
 pub fn show_queue(
     state: &State,
     by: &BoardViewer<'_>,
@@ -121,6 +121,7 @@ pub fn show_queue(
     let key = crate::tenant(state).zip(shown.as_deref().map(QueueName::from));
     let next = key
         .as_ref()
+        .filter(|key| by.scope.has_queue(&key.1))
         .map_or_else(Vec::new, |key| state.callers_in_order(key));
     let callers = next.into_iter().take(limits::BOARD_ROWS);
     board.callers = callers.filter_map(|call| caller(state, by, call)).collect();
@@ -173,7 +174,7 @@ fn agents(state: &State, by: &BoardViewer<'_>, census: &Census, queues: &[Tenant
             .sees(state, ScopedResource::Agent(agent.key.1.as_str()))
     };
     found.serving = count_by_state(&agents);
-    if by.scope.is_client_scope() {
+    if by.scope.is_client_scope() || teams.is_some() {
         agents.retain(is_visible);
     }
     found.seen = count_by_state(&agents);

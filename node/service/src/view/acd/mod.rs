@@ -36,7 +36,7 @@ pub fn overview(
     scope: &AccessScope,
 ) -> api::Overview {
     let mut queues = queues(state, now);
-    queues.retain(|queue| scope.sees(state, ScopedResource::Queue(&queue.name)));
+    queues.retain(|queue| scope.monitors_queue(&queue.name));
     let mut figures = strowger_statistics::live_for(state, StatsGrouping::Queue, now, scope);
     figures.retain(|one| scope.sees_stats(state, StatsGrouping::Queue, &one.name));
     let calls = state.calls.keys();
