@@ -212,7 +212,9 @@ impl ActionQueue {
         if !action.is_idempotent {
             attempt.claim().await?;
         }
-        let response = strowger_supervisor::blocking(move || client.request(&message)).await?;
+        let response = strowger_supervisor::blocking(move || client.request(&message))
+            .await
+            .map_err(|failure| classify(action, failure))?;
         let wanted = LookupSpec {
             fields: action.store.values().cloned().collect(),
             ..LookupSpec::default()
@@ -223,6 +225,16 @@ impl ActionQueue {
             LookupResult::Unknown | LookupResult::Refused(_) => Variables::new(),
         })
     }
+}
+
+/// A server or gateway error can follow the receiver's commit. Only 503 promises that nothing was done.
+fn classify(action: &CaseAction, failure: Failure) -> Failure {
+    let is_ambiguous =
+        failure.message.starts_with("HTTP 5") && !failure.message.starts_with("HTTP 503");
+    if is_ambiguous && !action.is_idempotent {
+        return Failure::unknown_outcome(failure.message).with_retry_after(failure.retry_after);
+    }
+    failure
 }
 
 /// Converts a response to case fields. One that it omits is cleared, so that no stale value meets a condition.
@@ -265,4 +277,31 @@ fn stored_fields(
         fields.insert(field.name.clone(), value.ok_or_else(invalid)?);
     }
     Ok(fields)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn server_errors_are_retried_only_for_idempotent_webhooks() {
+        for (message, is_idempotent, is_unknown) in [
+            ("HTTP 500: oops", false, true),
+            ("HTTP 502", false, true),
+            ("HTTP 503", false, false),
+            ("HTTP 429", false, false),
+            ("HTTP 500", true, false),
+        ] {
+            let action = CaseAction {
+                is_idempotent,
+                ..CaseAction::default()
+            };
+            let failure = classify(&action, Failure::provider(message));
+            assert_eq!(
+                failure == Failure::unknown_outcome(message),
+                is_unknown,
+                "{message}"
+            );
+        }
+    }
 }

@@ -20,6 +20,14 @@ macro_rules! ensure {
 /// The work stays queued with all its attempts, and one alarm quotes the provider.
 pub fn paused(cell: &Provider, outage: Outage, snapshot: &Snapshot) -> Check {
     let items = snapshot.items(cell);
+    // HTTP 500 makes each such action unknown, so none may be left to pause.
+    if cell.kind.name == CASE_ONCE && outage == Outage::InternalError {
+        ensure!(
+            items.values().any(|item| item.state == Unknown),
+            "nothing is unknown: {items:?}"
+        );
+        return Ok(());
+    }
     ensure!(
         items.values().any(|item| item.state == Pending),
         "nothing is listed as pending: {items:?}"
@@ -96,7 +104,9 @@ fn allowed_states(cell: &Provider, item: &str) -> &'static [State] {
     match (cell.fault, cell.kind.protocol) {
         // Other items than the victim may be in flight too.
         (Fault::NodeKill, Smtp | Smpp | Twilio | Sip | Bot) => &[Done, Unknown],
-        (Fault::NodeKill, _) if is_at_most_once => &[Done, Unknown],
+        (Fault::NodeKill | Fault::Outage(Outage::InternalError), _) if is_at_most_once => {
+            &[Done, Unknown]
+        }
         // HTTP 500 does not say whether the text was queued.
         (Fault::Outage(Outage::InternalError), Twilio) => &[Done, Unknown],
         _ if cell.victim().as_deref() != Some(item) => &[Done],
