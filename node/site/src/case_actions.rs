@@ -77,6 +77,16 @@ pub(super) const ACTION: &[ActionKey] = &[
     )
     .since(3),
     ActionKey::text(
+        "once_per",
+        "\"{product}\"",
+        "runs only once per case for each value of this template; `{id}` means once in all",
+        |_, action, text| {
+            action.once_per = Some(text.value);
+            Ok(())
+        },
+    )
+    .since(3),
+    ActionKey::text(
         "assign",
         "\"queue:main\"",
         "reassigns the case to `agent:ID`, `team:NAME` or `queue:NAME`",

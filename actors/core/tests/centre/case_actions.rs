@@ -1,6 +1,6 @@
 //! Case actions run once, fail visibly, and stay quiet in imports and restores.
 
-use strowger_core::conversation::{Medium, MessageId, read};
+use strowger_core::conversation::{ConversationChange, Medium, MessageId, MessageStatus, read};
 use strowger_core::crm::case::appointment::{AppointmentChange, StationSpec};
 use strowger_core::crm::case::{
     ActionResult, ActionRun, CaseAction, CaseEdit, CaseEffect, CaseOwner, CaseSpec, CaseState,
@@ -17,7 +17,7 @@ use crate::appointments::slot;
 use crate::cases::{case, edit, for_lee, open, turn};
 use crate::clock::boot_a_year_ahead;
 use crate::crm::{LEE, crm, profile, put};
-use crate::harness::World;
+use crate::harness::{World, tenant};
 use crate::tasks::{check_counts, world_with};
 
 const HOUR: u64 = 3_600_000;
@@ -363,4 +363,75 @@ fn clock_jump_withholds_outbound_actions_until_the_date_is_confirmed() {
     );
     assert!(texts(&world, missed).is_empty());
     assert_eq!(texts(&world, later), ["Sorry"]);
+}
+
+#[test]
+fn once_per_repeats_an_action_only_for_a_new_value() {
+    let mut world = world(vec![CaseAction {
+        once_per: Some("{part}".to_owned()),
+        ..action(
+            "order",
+            CaseTrigger::Waiting,
+            CaseEffect::Webhook("erp".into()),
+        )
+    }]);
+    let id = open(&mut world, for_lee("repair"));
+    let trigger = |world: &mut World, part: &str| {
+        let fields = [("part".to_owned(), part.to_owned())].into();
+        edit(
+            world,
+            CaseEdit {
+                case: id,
+                fields,
+                ..CaseEdit::default()
+            },
+        );
+        turn(world, id, CaseState::Waiting);
+        turn(world, id, CaseState::Open);
+        case(world, id)
+            .actions
+            .pop()
+            .filter(|run| job_state(world, run).is_some())
+    };
+    let run = trigger(&mut world, "typo").expect("a job");
+    assert_eq!(trigger(&mut world, "pump"), None);
+    assert_eq!(complete(&mut world, &run, "7"), Reply::Done);
+    assert_eq!(trigger(&mut world, "pump"), None);
+    assert!(trigger(&mut world, "seal").is_some());
+}
+
+#[test]
+fn delayed_confirmation_is_sent_only_for_the_current_booking() {
+    use AppointmentChange::{Book, Cancel, Reschedule};
+    use MessageStatus::{Failed, Sending};
+
+    let mut world = world(vec![sms(CaseTrigger::Booked, "Booked")]);
+    let (id, at) = (open(&mut world, for_lee("repair")), world.now + 5 * HOUR);
+    for change in [
+        Book(slot(at)),
+        Cancel,
+        Book(slot(at)),
+        Reschedule(slot(at + HOUR)),
+    ] {
+        crm(&mut world, CrmChange::Appointment(id, change));
+    }
+    let change = ConversationChange::Claim {
+        account: AccountId::new(Medium::Sms, "main"),
+        max: 9,
+        lease_ms: HOUR,
+        resend: false,
+    };
+    world.propose(Command::conversation(tenant(), change));
+    let status = |run: ActionRun| match run.result? {
+        ActionResult::Done(made) => {
+            Some(read::message(&world.copy.rows, MessageId::parse(&made)?)?.status)
+        }
+        ActionResult::Skipped(_) => None,
+    };
+    let statuses: Vec<_> = case(&world, id)
+        .actions
+        .into_iter()
+        .filter_map(status)
+        .collect();
+    assert_eq!(statuses, [Failed, Failed, Sending]);
 }

@@ -213,11 +213,11 @@ impl ActionCheck<'_> {
             }
         }
         let action = self.action;
-        for template in action
-            .to
-            .iter()
-            .chain([&action.subject, &action.text, &action.key])
-        {
+        for template in action.to.iter().chain(&action.once_per).chain([
+            &action.subject,
+            &action.text,
+            &action.key,
+        ]) {
             for name in placeholders(template) {
                 let name =
                     name.ok_or_else(|| self.error("unclosed `{`", "add the closing brace"))?;

@@ -168,6 +168,9 @@ pub struct CaseAction {
     /// The webhook's receiver deduplicates, so a request with a lost response is repeated.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_idempotent: bool,
+    /// A template; the action runs once per case for each of its values.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub once_per: Option<String>,
 }
 
 impl CaseAction {
@@ -185,8 +188,16 @@ impl CaseAction {
 }
 
 impl CaseSpec {
+    /// True if an action confirms or reminds of the booked appointment.
+    pub(crate) fn announces_booking(&self, action: &str) -> bool {
+        matches!(
+            self.root_trigger(action),
+            Some(CaseTrigger::Booked | CaseTrigger::AppointmentReminder)
+        )
+    }
+
     /// The trigger at the head of an action's `after` chain.
-    pub(crate) fn root_trigger(&self, action: &str) -> Option<CaseTrigger> {
+    fn root_trigger(&self, action: &str) -> Option<CaseTrigger> {
         let named = |name: &str| self.actions.iter().find(|one| one.name == name);
         std::iter::successors(named(action), |one| named(one.after.as_deref()?))
             .take(self.actions.len())
@@ -229,6 +240,9 @@ pub struct ActionRun {
     /// Until there is one, its job row has the status.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub result: Option<ActionResult>,
+    /// A hash of the action's `once_per` value.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub once_key: Option<u32>,
 }
 
 impl ActionRun {

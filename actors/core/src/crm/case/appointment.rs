@@ -8,7 +8,7 @@ use smart_default::SmartDefault;
 use strowger_types::named_enum;
 
 use super::index::{PAGE, at, id_of, named, time_of};
-use super::{Case, CaseTrigger, SlaDuration};
+use super::{Case, CaseTrigger, SlaDuration, read_case};
 use crate::ids::{CaseId, ClientName, HoursName, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
@@ -17,6 +17,9 @@ use crate::time::TimeMs;
 
 /// The case field that follows the station of a booking, if the case type has it.
 pub const STATION_FIELD: &str = "station";
+
+/// The message header that names the booking it announces.
+pub(crate) const BOOKING_HEADER: &str = "booking";
 
 /// A place that takes appointments.
 #[derive(Clone, Debug, SmartDefault, PartialEq, Eq, Serialize, Deserialize)]
@@ -163,6 +166,17 @@ impl Case {
         self.appointment().filter(|one| one.is_booked())
     }
 
+    /// Identifies its upcoming booking. It changes with every new slot.
+    pub(crate) fn booking_tag(&self, now: TimeMs) -> Option<String> {
+        let booking = self.booking().filter(|one| one.start > now)?;
+        Some(format!(
+            "{} {}.{}",
+            self.id,
+            self.appointments.len(),
+            booking.rescheduled
+        ))
+    }
+
     /// Frees a slot that has not started. A past one still takes its outcome.
     pub(crate) fn cancel_future_booking(&mut self, now: TimeMs) {
         if let Some(last) = self.appointments.last_mut()
@@ -211,6 +225,19 @@ impl Case {
             .chain(booked)
             .collect()
     }
+}
+
+/// True while the booking with this tag is upcoming and unchanged.
+pub(crate) fn is_current_booking(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    tag: &str,
+    now: TimeMs,
+) -> bool {
+    tag.split(' ')
+        .next()
+        .and_then(|id| read_case(rows, tenant, id.parse().ok()?)?.booking_tag(now))
+        .is_some_and(|current| current == tag)
 }
 
 fn bookings_from(tenant: &TenantId, station: &str, start: TimeMs) -> Vec<u8> {

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::call::data::Variables;
+use crate::crm::case::action::{case_variables, render_case_template};
 use crate::crm::case::{ActionResult, ActionRun, Case, CaseAction, read_case};
 use crate::ids::{CaseId, TenantId};
 use crate::limits;
@@ -14,6 +15,21 @@ use crate::operations::job::{Job, JobRow, JobState, JobStatus, QueueId};
 use crate::ports::Rows;
 use crate::state::State;
 use crate::state::command::{Rejection, Reply};
+
+const REPEAT: &str = "it has already run for this `once_per` value, or its last run is unresolved";
+
+/// An unresolved run counts whatever its key is, because its next attempt sends the current case.
+fn is_repeat(rows: &dyn Rows, case: &Case, action: &CaseAction, key: Option<u32>) -> bool {
+    let is_unresolved = |run: &ActionRun| {
+        run.result.is_none()
+            && run
+                .queue()
+                .row(rows, &run.item())
+                .is_some_and(|row| row.status.state != JobState::Discarded)
+    };
+    let mut runs = case.actions.iter().filter(|run| run.action == action.name);
+    key.is_some() && runs.any(|run| run.once_key == key || is_unresolved(run))
+}
 
 impl State {
     /// Runs the triggered actions, and those that they trigger.
@@ -32,20 +48,34 @@ impl State {
 
     fn start_case_action(&mut self, rows: &mut dyn Rows, before: &Case, action: &CaseAction) {
         let (queue, mut case) = (action.effect.queue(), before.clone());
+        let once_key = self.once_key(rows, before, action);
+        let is_repeat = is_repeat(rows, before, action, once_key);
         let run = ActionRun {
             id: self.mint_id(),
             action: action.name.clone(),
             target: queue.target.clone(),
             at: self.meta.now,
-            result: None,
+            result: is_repeat.then(|| ActionResult::Skipped(REPEAT.to_owned())),
+            once_key: once_key.filter(|_| !is_repeat),
         };
         let job = Job::new(run.item(), case.id).in_lane(case.id.0);
         if case.actions.len() >= limits::CASE_ACTION_LOG {
-            let finished = case.actions.iter().position(|run| run.result.is_some());
+            let finished = case
+                .actions
+                .iter()
+                .position(|run| run.result.is_some() && run.once_key.is_none());
             case.actions.remove(finished.unwrap_or(0));
         }
         case.actions.push(run);
         self.replace_case(rows, Some(before), Some(&case));
+        if is_repeat {
+            let fields = [
+                ("action", Value::from(action.name.as_str())),
+                ("result", Value::from("skipped")),
+            ];
+            self.case_event("case.action", &case, fields);
+            return;
+        }
         let withheld = self.batch.case_actions.withheld.get(&case.id).copied();
         let is_foreign = self
             .site(&case.tenant)
@@ -70,6 +100,15 @@ impl State {
         {
             self.set_job_status(rows, &queue, JobStatus::new(job, JobState::Failed, &error));
         }
+    }
+
+    /// The hash of an action's `once_per` value. Unset counts as a value too.
+    fn once_key(&self, rows: &dyn Rows, case: &Case, action: &CaseAction) -> Option<u32> {
+        let template = action.once_per.as_ref()?;
+        let values = case_variables(rows, self.site(&case.tenant)?, case);
+        let value = render_case_template(template, &values).unwrap_or_default();
+        let [a, b, c, d, ..] = *blake3::hash(value.as_bytes()).as_bytes();
+        Some(u32::from_be_bytes([a, b, c, d]))
     }
 
     /// Completes a job, with the case fields from a remote action's response.
@@ -110,12 +149,15 @@ impl State {
         (action, item): (&CaseAction, &str),
         fields: Variables,
     ) -> Result<(), String> {
+        // The case may have been corrected since the trigger.
+        let once_key = self.once_key(rows, case, action);
         let result = self.apply_case_effect(rows, case, action, fields)?;
         let is_done = matches!(result, ActionResult::Done(_));
         let before = read_case(rows, &case.tenant, case.id).unwrap_or_else(|| case.clone());
         let mut after = before.clone();
         if let Some(run) = after.actions.iter_mut().rfind(|run| run.item() == item) {
             run.result = Some(result);
+            run.once_key = once_key.filter(|_| is_done);
         }
         self.replace_case(rows, Some(&before), Some(&after));
         let fields = [

@@ -4,7 +4,7 @@
 //! Case and task follow each other: another time, owner or customer of the case changes the task, and each call for
 //! the task is noted on the case, with the time of the next one.
 
-use crate::crm::case::{Case, CaseEffect, CaseOwner, CaseTrigger};
+use crate::crm::case::{Case, CaseEffect, CaseOwner};
 use crate::limits;
 use crate::outbound::task::{NewTask, Task, keys, tasks_by_index};
 use crate::ports::Rows;
@@ -78,11 +78,7 @@ impl State {
             let spec = self
                 .site(&case.tenant)
                 .and_then(|site| site.case_kind(&case.content.kind));
-            let trigger = spec.and_then(|spec| spec.root_trigger(&task.why));
-            let is_outdated = matches!(
-                trigger,
-                Some(CaseTrigger::Booked | CaseTrigger::AppointmentReminder)
-            );
+            let is_outdated = spec.is_some_and(|spec| spec.announces_booking(&task.why));
             if is_outdated || task.data.appointment.is_some() {
                 self.end_task(rows, task, "the appointment has changed".to_owned());
             }

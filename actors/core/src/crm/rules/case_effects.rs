@@ -6,6 +6,7 @@ use crate::conversation::{
 };
 use crate::crm::WrittenBy;
 use crate::crm::case::action::{case_variables, render_case_template};
+use crate::crm::case::appointment::BOOKING_HEADER;
 use crate::crm::case::{
     ActionResult, Case, CaseAction, CaseChange, CaseEdit, CaseEffect, CaseStepTarget,
 };
@@ -23,6 +24,11 @@ const OPTED_OUT: &str = "the recipient is on the DNC list";
 
 fn skipped(reason: &str) -> ActionResult {
     ActionResult::Skipped(reason.to_owned())
+}
+
+fn announces_booking(site: &Site, case: &Case, action: &CaseAction) -> bool {
+    site.case_kind(&case.content.kind)
+        .is_some_and(|spec| spec.announces_booking(&action.name))
 }
 
 impl State {
@@ -46,6 +52,12 @@ impl State {
             ..CaseEdit::default()
         };
         match &action.effect {
+            CaseEffect::Message(_) | CaseEffect::Task(_)
+                if announces_booking(&site, case, action)
+                    && case.booking_tag(self.meta.now).is_none() =>
+            {
+                return Ok(skipped("the appointment is no longer upcoming"));
+            }
             CaseEffect::Message(account) => {
                 return self.send_case_message(rows, (&site, case), action, account);
             }
@@ -108,6 +120,12 @@ impl State {
         let mut subject =
             render_case_template(&action.subject, &values)?.replace(char::is_control, " ");
         subject.truncate(subject.floor_char_boundary(limits::LABEL_BYTES));
+        let mut content = MessageContent::text(render_case_template(&action.text, &values)?);
+        if announces_booking(site, case, action)
+            && let Some(tag) = case.booking_tag(self.meta.now)
+        {
+            content.headers.insert(BOOKING_HEADER.to_owned(), tag);
+        }
         let message = OutboundMessage {
             account: account.clone(),
             to: ConversationParty {
@@ -120,7 +138,7 @@ impl State {
                 claimed: String::new(),
             },
             subject,
-            content: MessageContent::text(render_case_template(&action.text, &values)?),
+            content,
             sender: MessageSender::Automatic,
             dedup: None,
             // A message to a third party is about the customer too, and is erased with them.

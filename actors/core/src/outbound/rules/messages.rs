@@ -4,6 +4,7 @@ use crate::conversation::{
     ConversationParty, ConversationRow, Medium, Message, MessageContent, MessageId, MessageSender,
     MessageStatus, OutboundMessage, read,
 };
+use crate::crm::case::appointment::{BOOKING_HEADER, is_current_booking};
 use crate::ids::AccountId;
 use crate::limits;
 use crate::number::E164;
@@ -18,7 +19,7 @@ use crate::time::TimeMs;
 /// The message header that names its task.
 const TASK_HEADER: &str = "task";
 
-/// Why a campaign message is not sent now.
+/// Why a queued message is not sent now.
 pub(crate) enum WithholdReason {
     /// It stays in the outbox.
     Until(TimeMs),
@@ -136,13 +137,23 @@ impl State {
         Some(())
     }
 
-    /// Checks a queued campaign message again: a provider outage may have delayed it past an opt-out or into the night.
+    /// Checks a queued message again: a provider outage may have delayed it past an opt-out or a change of its
+    /// appointment, or into the night.
     pub(crate) fn withhold_reason(
         &self,
         rows: &dyn Rows,
         row: &ConversationRow,
         message: &Message,
     ) -> Option<WithholdReason> {
+        if self.has_level(3)
+            && message.status == MessageStatus::Queued
+            && let Some(tag) = message.content.headers.get(BOOKING_HEADER)
+            && !is_current_booking(rows, &row.tenant, tag, self.meta.now)
+        {
+            return Some(WithholdReason::Cancelled(
+                "the appointment has changed or begun",
+            ));
+        }
         let id = task_id(message).filter(|_| message.status == MessageStatus::Queued)?;
         let (site, now): (&Site, _) = (self.site(&row.tenant)?, self.meta.now);
         let Some(task) = read_task(rows, &row.tenant, id).filter(|task| !task.is_last) else {
