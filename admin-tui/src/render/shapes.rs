@@ -561,6 +561,9 @@ shapes! {
     /// Cases that were opened from a table, and the file with the rows that were not taken.
     CASES_TAKEN: ["OPENED" "opened", "REJECTED" "refused", "FILE" "file"],
         csv ["opened" "refused" "file"];
+    /// The result of undoing a case import.
+    CASES_UNDONE: ["DELETED" "deleted", "KEPT" "kept", "DRY RUN" "dry_run"],
+        csv ["deleted" "kept" "dry_run"];
     /// A number that nobody may dial for campaigns.
     OPT_OUT: ["NUMBER" "number", "SINCE" "at", "BY" "by", "REASON" "why", "CALL" "call"],
         csv ["number" "at" "by" "why" "call"];

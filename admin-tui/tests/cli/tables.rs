@@ -235,3 +235,26 @@ fn case_import_runs_actions_only_on_request() {
         assert_eq!(sent.contains(r#""skip_actions":true"#), flags.is_empty());
     }
 }
+
+#[test]
+fn case_import_undo_keeps_changed_cases() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let path = folder.path().join("open.csv").display().to_string();
+    std::fs::write(&path, "Kind,Subject,Ticket ID\nrepair,Router,T1\n").expect("written");
+    let page = r#"{"cases":[{"id":"case_1","kind":"repair","external_id":"T1"}]}"#;
+    for (case, is_deleted) in [
+        (r#"{"id":"case_1","version":1}"#, true),
+        (r#"{"id":"case_1","version":2}"#, false),
+    ] {
+        let node = TinyNode::start(&[
+            ("GET /v1/cases/kinds", 200, "[]"),
+            ("GET /v1/cluster", 200, "{}"),
+            ("GET /v1/cases?state=all&external_id=T1", 200, page),
+            ("GET /v1/cases/case_1", 200, case),
+            ("DELETE /v1/cases/case_1", 200, "{}"),
+        ]);
+        let output = node.run(&["case", "import", &path, "--undo"]);
+        assert_eq!(code(&output), 0, "{}", stderr(&output));
+        assert_eq!(node.asked().concat().contains("DELETE"), is_deleted);
+    }
+}

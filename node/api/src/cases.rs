@@ -13,6 +13,9 @@ use super::KindField;
 pub struct Case {
     /// `case_…`.
     pub id: String,
+    /// Its ID in the system or file that it came from.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub external_id: Option<String>,
     /// Case type, such as `complaint`.
     pub kind: String,
     /// Display name of the type.
@@ -151,6 +154,10 @@ pub struct CaseRequest {
     /// Creates the case without running its opening actions, as an import does. Ignored for agents and in updates.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub skip_actions: Option<bool>,
+    /// Its ID in another system, unique within the type and client. With it, `due` may be in the past. Ignored for
+    /// agents and in updates.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub external_id: Option<String>,
 }
 
 /// A case type.

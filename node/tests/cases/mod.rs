@@ -149,3 +149,19 @@ async fn opening_runs_actions_unless_the_request_skips_them() {
         assert_eq!(case["state"], state, "{text}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn external_id_admits_an_overdue_case_once() {
+    let bench = bench().await;
+    bench
+        .ask("POST", "/v1/site", Some(&upload(SITE, &[], false)))
+        .await;
+    for (id, expected) in [("T-1", 200), ("T-1", 409), ("T-10", 200), ("", 409)] {
+        let request = json!({"kind": "repair", "external_id": id, "due": "2020-01-01"});
+        let (status, _, text) = bench.ask("POST", "/v1/cases", Some(&request)).await;
+        assert_eq!(status, expected, "{text}");
+    }
+    let page = bench.get("/v1/cases?overdue=true&external_id=T-1").await;
+    assert_eq!(page["cases"][0]["external_id"], "T-1");
+    assert_eq!(page["cases"][1], Value::Null);
+}

@@ -297,6 +297,9 @@ pub struct Case {
     /// The latest runs of its actions, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub actions: Vec<ActionRun>,
+    /// Its ID in the system or file that it came from, unique within its type and client.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub external_id: Option<String>,
 }
 
 impl Case {
@@ -407,6 +410,9 @@ pub struct NewCase {
     /// Opening it triggers no actions, as in an import.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub skip_actions: bool,
+    /// See [`Case::external_id`]. Such a case may already be overdue.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub external_id: Option<String>,
 }
 
 impl NewCase {
@@ -426,6 +432,7 @@ impl NewCase {
             call: None,
             agent: None,
             skip_actions: false,
+            external_id: None,
         }
     }
 }

@@ -47,6 +47,8 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("CallArrived.received_at", 3),
     ("CallbackRow.refunds", 3),
     ("Case.actions", 3),
+    ("Case.external_id", 3),
+    ("NewCase.external_id", 3),
     ("CaseSpec.actions", 3),
     ("NewCase.skip_actions", 3),
     ("MetaRow.restored_at", 3),

@@ -1,10 +1,9 @@
 //! `strowger case import FILE`: opens a case for each row of a table, such as the open complaints of another system.
 //!
-//! Rows that are not taken go into a file of their own, with the reason. That one is corrected and imported, so that no
-//! case is opened twice.
+//! Every row has an external ID, by which the cluster rejects a second import and `--undo` finds its case.
 
 use serde_json::json;
-use strowger_api::{CaseKind, CaseRequest, ImportCheck, ops};
+use strowger_api::{Case, CaseKind, CaseRequest, ImportCheck, ops};
 use strowger_table::{CellFormat, Field, Row, Schema, Table, crm};
 
 use crate::cli::reject_file::Rejects;
@@ -26,6 +25,9 @@ pub struct CaseImportArgs {
     /// Run the actions of newly opened cases, such as customer notifications
     #[arg(long)]
     run_actions: bool,
+    /// Delete the cases imported from this file, except those changed since
+    #[arg(long, conflicts_with = "run_actions")]
+    undo: bool,
 }
 
 /// Opens a case for each row of a table.
@@ -37,11 +39,13 @@ pub fn run(session: &Session, args: &CaseImportArgs) -> Result<Exit, Failure> {
         .require(&["subject", "customer", "number", "note"])
         .map_err(|error| file.failure(error))?;
     table::report(&table);
+    if args.undo {
+        return undo(session, args, &table, &kinds);
+    }
     let (mut rejects, mut is_unreachable) = (Rejects::new(file, &table), false);
     file.each_batch(&table, |rows| {
         for row in rows {
-            let mut wish = wish(&table, row, &kinds);
-            wish.kind = wish.kind.or_else(|| args.kind.clone());
+            let mut wish = wish(&table, row, &kinds, args);
             wish.skip_actions = (!args.run_actions).then_some(true);
             let reason = if row.error.is_some() {
                 row.error.clone()
@@ -87,8 +91,61 @@ pub fn run(session: &Session, args: &CaseImportArgs) -> Result<Exit, Failure> {
     })
 }
 
+/// Deletes the table's cases on which nobody has worked.
+fn undo(
+    session: &Session,
+    args: &CaseImportArgs,
+    table: &Table,
+    kinds: &[CaseKind],
+) -> Result<Exit, Failure> {
+    let (mut deleted, mut kept) = (0_u64, 0_u64);
+    args.table.each_batch(table, |rows| {
+        for row in rows {
+            let wish = wish(table, row, kinds, args);
+            let Some(case) = imported_case(session, &wish)? else {
+                continue;
+            };
+            if case.version > 1
+                || !case.calls.is_empty()
+                || case.notes.len() > usize::from(wish.note.is_some())
+            {
+                kept += 1;
+                continue;
+            }
+            if !args.table.dry_run {
+                session.client.call(ops::case_delete(&case.id))?;
+            }
+            deleted += 1;
+        }
+        Ok(())
+    })?;
+    let result = json!({"deleted": deleted, "kept": kept, "dry_run": args.table.dry_run});
+    table::print_result(session, table, &shape::CASES_UNDONE, result)?;
+    Ok(Exit::Done)
+}
+
+/// The case of a row, unless several clients have one with its ID.
+fn imported_case(session: &Session, wish: &CaseRequest) -> Result<Option<Case>, Failure> {
+    let id = wish.external_id.as_deref().unwrap_or_default();
+    let request = ops::case_list()
+        .param("state", "all")
+        .param("external_id", id);
+    let mut cases = session.client.call(request)?.cases;
+    // An older node ignores the filter.
+    cases.retain(|case| {
+        case.external_id == wish.external_id
+            && Some(&case.kind) == wish.kind.as_ref()
+            && (wish.client.is_none() || case.client == wish.client)
+    });
+    match cases.as_slice() {
+        [case] => session.client.call(ops::case_show(&case.id)).map(Some),
+        _ => Ok(None),
+    }
+}
+
 fn schema(kinds: &[CaseKind]) -> Schema {
     let built_in = [
+        Field::new("external_id", "ticketid ticketnumber caseid casenumber"),
         Field::new("kind", "casetype type"),
         Field::new("subject", "summary betreff"),
         Field::new("customer", crm::CUSTOMER_ID),
@@ -103,9 +160,10 @@ fn schema(kinds: &[CaseKind]) -> Schema {
 }
 
 /// The case that a row wishes for.
-fn wish(table: &Table, row: &Row, kinds: &[CaseKind]) -> CaseRequest {
+fn wish(table: &Table, row: &Row, kinds: &[CaseKind], args: &CaseImportArgs) -> CaseRequest {
     let mut wish = CaseRequest {
         command: Some(command_id()),
+        kind: args.kind.clone(),
         ..CaseRequest::default()
     };
     let filled = table
@@ -114,8 +172,11 @@ fn wish(table: &Table, row: &Row, kinds: &[CaseKind]) -> CaseRequest {
         .zip(&row.cells)
         .filter_map(|(column, text)| Some((column.field.as_ref()?, text)))
         .filter(|(_, text)| !text.is_empty());
+    let mut cells = std::collections::BTreeMap::new();
     for (column, text) in filled {
+        cells.insert(column, text);
         let own = match column.as_str() {
+            "external_id" => &mut wish.external_id,
             "kind" => &mut wish.kind,
             "subject" => &mut wish.subject,
             "customer" => &mut wish.customer,
@@ -132,6 +193,9 @@ fn wish(table: &Table, row: &Row, kinds: &[CaseKind]) -> CaseRequest {
         };
         *own = Some(text.clone());
     }
+    let hash = blake3::hash(json!(cells).to_string().as_bytes()).to_hex();
+    wish.external_id
+        .get_or_insert_with(|| format!("row_{:.20}", hash.as_str()));
     // People write the title of the kind.
     if let Some(kind) = &mut wish.kind {
         let lower = kind.to_lowercase();

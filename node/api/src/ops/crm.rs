@@ -184,6 +184,8 @@ pub struct CaseQuery {
     pub state: Option<String>,
     /// Filter by customer id, number or name.
     pub customer: Option<String>,
+    /// Filter by external ID.
+    pub external_id: Option<String>,
     /// Only overdue cases.
     pub overdue: Option<bool>,
     /// Filter by client.

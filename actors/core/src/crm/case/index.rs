@@ -35,6 +35,8 @@ pub enum CaseList {
     Queue(QueueName),
     /// Those of a caller of whom only the number is known, and proven.
     Number(E164),
+    /// Those with this external ID.
+    External(String),
 }
 
 impl CaseList {
@@ -51,6 +53,7 @@ impl CaseList {
             Self::Client(client) => (b'i', client.to_string()),
             Self::Queue(queue) => (b'q', queue.to_string()),
             Self::Number(number) => (b'p', number.to_string()),
+            Self::External(id) => (b'x', id.clone()),
         };
         named(tenant, letter, &name)
     }
@@ -69,7 +72,10 @@ impl CaseList {
             Self::Owner(content.owner.clone()),
             Self::Kind(content.kind.clone()),
         ];
-        let others = [customer, client, queue, number].into_iter().flatten();
+        let external = case.external_id.clone().map(Self::External);
+        let others = [customer, client, queue, number, external]
+            .into_iter()
+            .flatten();
         always.into_iter().chain(others).collect()
     }
 }

@@ -76,6 +76,36 @@ fn ahead(what: &str, date: Option<TimeMs>, now: TimeMs) -> Result<(), Rejection>
     Ok(())
 }
 
+/// Refuses a second import of the same case.
+fn check_external_id(rows: &dyn Rows, new: &Case) -> Result<(), Rejection> {
+    let Some(id) = &new.external_id else {
+        return Ok(());
+    };
+    if id.len() > limits::LABEL_BYTES || id.contains(char::is_control) {
+        let what = format!(
+            "the external ID must be one line of at most {} bytes",
+            limits::LABEL_BYTES
+        );
+        return Err(Rejection::Conflict(what));
+    }
+    let search = CaseSearch {
+        lists: vec![CaseList::External(id.clone())],
+        most: 1,
+        look_at: usize::MAX,
+        ..CaseSearch::default()
+    };
+    let is_same = |old: &Case| {
+        old.content.kind == new.content.kind && old.content.client == new.content.client
+    };
+    let found = find_cases(rows, &new.tenant, &search, is_same).cases;
+    found.first().map_or(Ok(()), |old| {
+        Err(Rejection::Conflict(format!(
+            "already imported as {}",
+            old.id
+        )))
+    })
+}
+
 impl State {
     /// Opens or changes a case.
     pub(crate) fn change_case(
@@ -159,7 +189,11 @@ impl State {
         let site = self.site(tenant);
         let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
         match change {
-            CaseChange::Open(new) => self.plan_new(rows, site, new),
+            CaseChange::Open(new) => {
+                let planned = self.plan_new(rows, site, new)?;
+                check_external_id(rows, &planned.after)?;
+                Ok(planned)
+            }
             CaseChange::Edit(edit) => self.plan_edit(rows, site, edit),
         }
     }
@@ -202,7 +236,11 @@ impl State {
                 })
                 .or_else(|| initial_owner(site, spec, new.agent.as_ref(), of_call.queue.as_ref())),
         };
-        ahead("the date", new.due, now)?;
+        ahead(
+            "the date",
+            new.due.filter(|_| new.external_id.is_none()),
+            now,
+        )?;
         ahead("the time of the call back", new.call_back, now)?;
         let step = spec.steps.first();
         let content = CaseContent {
@@ -229,6 +267,7 @@ impl State {
             closed_at: None,
             reopened: 0,
             actions: Vec::new(),
+            external_id: new.external_id,
             calls: new.call.into_iter().collect(),
             queue: of_call.queue,
             is_proven: new.number.is_some() || of_call.is_proven,

@@ -40,6 +40,7 @@ impl State {
             closed_at: Some(closed_at),
             reopened: 0,
             actions: Vec::new(),
+            external_id: None,
             calls: calls
                 .iter()
                 .filter(|call| call.ended_at() == closed_at)

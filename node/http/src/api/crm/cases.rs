@@ -48,11 +48,15 @@ struct Filter {
     customer: Option<CustomerId>,
     client: Option<ClientName>,
     is_overdue: bool,
+    external_id: Option<String>,
 }
 
 impl Filter {
     /// The lists that have all that is wanted, and as little else as can be.
     fn lists(&self, scope: &CaseScope) -> Vec<CaseList> {
+        if let Some(id) = &self.external_id {
+            return vec![CaseList::External(id.clone())];
+        }
         let customer = self.customer.clone().map(CaseList::Customer);
         let client = self.client.clone().map(CaseList::Client);
         let kind = self.kind.clone().map(CaseList::Kind);
@@ -106,6 +110,7 @@ fn owner_named(site: &Site, text: &str) -> Result<CaseOwner, String> {
 async fn filter(reader: &Reader, wanted: &CaseQuery) -> Result<Filter, ApiError> {
     let site = reader.site()?;
     let mut filter = Filter {
+        external_id: non_blank(wanted.external_id.clone()),
         is_overdue: wanted.overdue.unwrap_or(false),
         customer: reader.named_customer(wanted.customer.as_deref()).await?,
         client: reader
@@ -346,7 +351,9 @@ impl Desk {
         let has_actions = site
             .case_kind(&kind)
             .is_some_and(|spec| !spec.actions.is_empty());
+        let takes_id = self.agent.is_none() && reader.require_level(3, "external IDs").is_ok();
         Ok(NewCase {
+            external_id: non_blank(wish.external_id).filter(|_| takes_id),
             skip_actions: has_actions && self.agent.is_none() && wish.skip_actions == Some(true),
             subject: non_blank(wish.subject).unwrap_or_default(),
             customer: customer.transpose()?,

@@ -85,6 +85,7 @@ pub fn listed_case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
         updated_at: row.updated_at.rfc3339(),
         closed_at: row.closed_at.map(TimeMs::rfc3339),
         reopened: row.reopened.into(),
+        external_id: row.external_id.clone(),
         version: row.version,
         by: row.written_by.label(),
     }

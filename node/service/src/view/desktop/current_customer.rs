@@ -212,6 +212,7 @@ fn wish_of(change: &CaseChange) -> api::CaseRequest {
                 call: _,
                 agent: _,
                 skip_actions: _,
+                external_id: _,
             } = new;
             api::CaseRequest {
                 kind: Some(kind.to_string()),
