@@ -190,6 +190,11 @@ impl ActionQueue {
         action: &CaseAction,
         (job, attempt): (&Job, &Attempt),
     ) -> Result<Variables, Failure> {
+        let obsolete =
+            action.obsolete_reason(&*self.context.cluster.rows(), (site, case), &job.item);
+        if let Some(reason) = obsolete {
+            return Err(Failure::permanent(reason));
+        }
         let (spec, client) = self.webhook.clone().map_err(Failure::provider)?;
         let mask = Mask::new(spec.shows, self.context.site().ok());
         let mut shown = view::crm::listed_case(&*self.context.cluster.rows(), site, case);

@@ -59,7 +59,7 @@ async fn one_of_two_concurrent_bookings_gets_the_last_place() {
     assert_eq!(page["appointments"], won.1["appointments"]);
 
     let path = format!("/v1/cases/{}/appointment", text_at(&won.1, "/id"));
-    for edit in [json!({"start": "next"}), json!({"state": "completed"})] {
+    for edit in [json!({"start": "next"}), json!({"state": "cancelled"})] {
         let (status, _, text) = bench.ask("PATCH", &path, Some(&edit)).await;
         assert_eq!(status, 200, "{text}");
     }
@@ -70,5 +70,5 @@ async fn one_of_two_concurrent_bookings_gets_the_last_place() {
     assert_eq!(status, 200, "{text}");
     let card = bench.get("/v1/customers/C1").await;
     assert_eq!(text_at(&card, "/interactions/0/channel"), "visit", "{card}");
-    assert_eq!(card["interactions"][1]["note"], visit["note"]);
+    assert_eq!(card["interactions"][0]["note"], visit["note"]);
 }

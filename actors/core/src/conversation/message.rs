@@ -145,6 +145,9 @@ pub struct MessageContent {
 }
 
 impl MessageContent {
+    /// Marks a notification about a customer to somebody else. No other message joins its conversation.
+    pub(crate) const THIRD_PARTY_HEADER: &'static str = "third-party";
+
     /// A plain-text body.
     pub fn text(text: impl Into<String>) -> Self {
         Self {

@@ -86,6 +86,8 @@ fn last_place_is_booked_once() {
         (a, Reschedule(slot(at + HOUR)), FULL),
         (a, Reschedule(slot(at - HOUR)), Ok(())),
         (b, Reschedule(slot(at)), Ok(())),
+        (b, Reschedule(slot(at + 24 * HOUR)), Ok(())),
+        (b, Complete, Err(AppointmentError::NotStarted)),
     ] {
         assert_eq!(
             change(&mut world, id, request.clone()),

@@ -1,6 +1,9 @@
 //! Case actions run once, fail visibly, and stay quiet in imports and restores.
 
-use strowger_core::conversation::{ConversationChange, Medium, MessageId, MessageStatus, read};
+use strowger_core::conversation::{
+    ConversationChange, ConversationParty, InboundMessage, Medium, MessageContent, MessageId,
+    MessageStatus, read,
+};
 use strowger_core::crm::case::appointment::{AppointmentChange, StationSpec};
 use strowger_core::crm::case::{
     ActionResult, ActionRun, CaseAction, CaseEdit, CaseEffect, CaseOwner, CaseSpec, CaseState,
@@ -140,7 +143,7 @@ fn response_is_stored_once_and_starts_the_next_action() {
 }
 
 #[test]
-fn failed_action_is_a_dead_letter_until_retried_or_its_case_is_deleted() {
+fn failed_action_is_a_dead_letter_until_its_case_is_corrected_or_deleted() {
     let mut world = world(vec![sms(CaseTrigger::Opened, "Part {part}")]);
     let ids = [(); 2].map(|()| open(&mut world, for_lee("repair")));
     let [run, other] = ids.map(|id| case(&world, id).actions.remove(0));
@@ -154,10 +157,6 @@ fn failed_action_is_a_dead_letter_until_retried_or_its_case_is_deleted() {
             ..CaseEdit::default()
         },
     );
-    world.propose(Command::Jobs(
-        run.queue(),
-        JobChange::Retry(vec![Job::new(run.item(), ids[0])]),
-    ));
     assert_eq!(job_state(&world, &run), Some(JobState::Pending));
     complete(&mut world, &run, "");
     assert_eq!(texts(&world, ids[0]), ["Part pump"]);
@@ -393,11 +392,21 @@ fn once_per_repeats_an_action_only_for_a_new_value() {
             .pop()
             .filter(|run| job_state(world, run).is_some())
     };
-    let run = trigger(&mut world, "typo").expect("a job");
+    let is_obsolete = |world: &World, run: &ActionRun| {
+        let site = world.state(|state| state.first_site().expect("a site").site.clone());
+        let action = site.case_actions().next().expect("an action");
+        action
+            .obsolete_reason(&world.copy.rows, (&site, &case(world, id)), &run.item())
+            .is_some()
+    };
+    let [typo, run] = ["typo", "pump"].map(|part| trigger(&mut world, part).expect("a job"));
+    assert!(is_obsolete(&world, &typo) && !is_obsolete(&world, &run));
     assert_eq!(trigger(&mut world, "pump"), None);
     assert_eq!(complete(&mut world, &run, "7"), Reply::Done);
     assert_eq!(trigger(&mut world, "pump"), None);
-    assert!(trigger(&mut world, "seal").is_some());
+    let run = trigger(&mut world, "seal").expect("a job");
+    turn(&mut world, id, CaseState::Closed);
+    assert!(is_obsolete(&world, &run));
 }
 
 #[test]
@@ -421,7 +430,10 @@ fn delayed_confirmation_is_sent_only_for_the_current_booking() {
         lease_ms: HOUR,
         resend: false,
     };
-    world.propose(Command::conversation(tenant(), change));
+    world.propose(Command::Conversation {
+        tenant: tenant(),
+        change: Box::new(change),
+    });
     let status = |run: ActionRun| match run.result? {
         ActionResult::Done(made) => {
             Some(read::message(&world.copy.rows, MessageId::parse(&made)?)?.status)
@@ -434,4 +446,97 @@ fn delayed_confirmation_is_sent_only_for_the_current_booking() {
         .filter_map(status)
         .collect();
     assert_eq!(statuses, [Failed, Failed, Sending]);
+}
+
+#[test]
+fn reversing_a_trigger_cancels_its_task() {
+    let task = |name, on| action(name, on, CaseEffect::Task("check".into()));
+    let mut world = world(vec![
+        task("survey", CaseTrigger::Closed),
+        task("rebook", CaseTrigger::NoShow),
+    ]);
+    let id = open(&mut world, for_lee("repair"));
+    for (state, tasks) in [(CaseState::Closed, 1), (CaseState::Open, 0)] {
+        turn(&mut world, id, state);
+        assert_eq!(check_counts(&world).remaining(), tasks);
+    }
+    let book = |hours| AppointmentChange::Book(slot(world.now + hours * HOUR));
+    let changes = [
+        (book(1), 0),
+        (AppointmentChange::NoShow, 1),
+        (book(3), 0),
+        (AppointmentChange::NoShow, 1),
+        (AppointmentChange::Complete, 0),
+    ];
+    for (change, tasks) in changes {
+        crm(&mut world, CrmChange::Appointment(id, change));
+        assert_eq!(check_counts(&world).remaining(), tasks);
+        world.advance(HOUR);
+    }
+}
+
+#[test]
+fn corrected_customer_is_texted_on_their_mobile() {
+    let mut world = world(vec![
+        action(
+            "call",
+            CaseTrigger::Opened,
+            CaseEffect::Task("check".into()),
+        ),
+        sms(CaseTrigger::Waiting, "{number}"),
+    ]);
+    put(
+        &mut world,
+        profile("kim", &["+493062340001", "+4915162340002"]),
+    );
+    let id = open(
+        &mut world,
+        NewCase {
+            number: LEE.parse().ok(),
+            ..for_lee("repair")
+        },
+    );
+    assert_eq!(check_counts(&world).remaining(), 1);
+    edit(
+        &mut world,
+        CaseEdit {
+            case: id,
+            customer: Some("kim".into()),
+            state: Some(CaseState::Waiting),
+            ..CaseEdit::default()
+        },
+    );
+    assert_eq!(check_counts(&world).remaining(), 0);
+    assert_eq!(texts(&world, id), ["+493062340001"]);
+    let account = AccountId::new(Medium::Sms, "main");
+    assert!(read::latest(&world.copy.rows, &tenant(), &account, "+4915162340002").is_some());
+}
+
+#[test]
+fn third_partys_reply_is_not_the_customers() {
+    let (technician, account) = ("+4915162340009", AccountId::new(Medium::Sms, "main"));
+    let mut world = world(vec![CaseAction {
+        to: Some(technician.to_owned()),
+        ..sms(CaseTrigger::Opened, "Visit {name}")
+    }]);
+    open(&mut world, for_lee("repair"));
+    let from = ConversationParty {
+        address: technician.to_owned(),
+        name: String::new(),
+        claimed: String::new(),
+    };
+    let reply = InboundMessage {
+        account: account.clone(),
+        from,
+        content: MessageContent::text("I am off sick"),
+        ..InboundMessage::default()
+    };
+    world.propose(Command::Conversation {
+        tenant: tenant(),
+        change: Box::new(ConversationChange::Receive(reply)),
+    });
+    let id = open(&mut world, for_lee("repair"));
+    assert_eq!(texts(&world, id).len(), 1);
+    let row = read::latest(&world.copy.rows, &tenant(), &account, technician).expect("the reply");
+    assert_eq!((row.customer, row.case, row.messages), (None, None, 1));
 }

@@ -78,7 +78,7 @@ pub enum CaseVerb {
         #[arg(long, value_name = "TEXT")]
         note: Option<String>,
     },
-    /// Reopen a case with a new due date
+    /// Reopen a case, renewing a past due date
     Reopen {
         /// Case ID
         id: String,

@@ -206,8 +206,11 @@ impl State {
         }
         let open =
             resolve_alias(rows, &address).and_then(|id| self.conversations.get(&id.conversation));
+        let is_threaded = !self.is_third_party_notice(&new.content);
         let mut row = match open
-            .filter(|row| medium.threads_by_address() && has_room_for(row, &new.content))
+            .filter(|row| {
+                is_threaded && medium.threads_by_address() && has_room_for(row, &new.content)
+            })
             .cloned()
         {
             Some(row) => row,
@@ -231,7 +234,9 @@ impl State {
                 row.agents.extend(row.agent.clone());
             }
             (row.direction, row.campaign) = (Direction::Out, new.campaign);
-            self.put_alias(rows, &address, id);
+            if is_threaded {
+                self.put_alias(rows, &address, id);
+            }
             self.identify_party(rows, &mut row);
             self.close_conversation(rows, &mut row, CloseReason::Automatic, None);
         }

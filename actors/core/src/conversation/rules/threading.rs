@@ -66,6 +66,7 @@ impl State {
                 row.tenant == *tenant
                     && row.account == new.account
                     && has_room_for(row, &new.content)
+                    && !self.starts_with_notice(rows, row)
             })
             .find_map(|row| {
                 let own = keys::alias(
@@ -88,6 +89,25 @@ impl State {
                     .is_none_or(|(at, _)| self.meta.now.since(at) < window_ms);
                 is_recent.then_some((row, role))
             })
+    }
+
+    /// See [`MessageContent::THIRD_PARTY_HEADER`].
+    pub(super) fn is_third_party_notice(&self, content: &MessageContent) -> bool {
+        self.has_level(3)
+            && content
+                .headers
+                .contains_key(MessageContent::THIRD_PARTY_HEADER)
+    }
+
+    fn starts_with_notice(&self, rows: &dyn Rows, row: &ConversationRow) -> bool {
+        let first = MessageId {
+            conversation: row.id,
+            seq: 1,
+        };
+        row.case.is_some()
+            && row.messages == 1
+            && read::message(rows, first)
+                .is_some_and(|one| self.is_third_party_notice(&one.content))
     }
 
     fn has_participants(&self, new: &InboundMessage) -> bool {

@@ -174,6 +174,35 @@ pub struct CaseAction {
 }
 
 impl CaseAction {
+    /// The hash of its `once_per` value. Unset counts as a value too.
+    pub(crate) fn once_key(&self, rows: &dyn RowsRead, site: &Site, case: &Case) -> Option<u32> {
+        let template = self.once_per.as_ref()?;
+        let value =
+            render_case_template(template, &case_variables(rows, site, case)).unwrap_or_default();
+        let [a, b, c, d, ..] = *blake3::hash(value.as_bytes()).as_bytes();
+        Some(u32::from_be_bytes([a, b, c, d]))
+    }
+
+    /// Why the delayed job of a `once_per` webhook must not be sent.
+    pub fn obsolete_reason(
+        &self,
+        rows: &dyn RowsRead,
+        (site, case): (&Site, &Case),
+        item: &str,
+    ) -> Option<&'static str> {
+        let key = self.once_key(rows, site, case)?;
+        let trigger = site.case_kind(&case.content.kind)?.root_trigger(&self.name);
+        if !case.is_open() && trigger != Some(CaseTrigger::Closed) {
+            return Some(
+                "the case was closed first; discard the job, or reopen the case and retry",
+            );
+        }
+        let run = case.actions.iter().find(|run| run.item() == item)?;
+        (run.once_key? != key).then_some(
+            "its `once_per` value has changed; discard the job and trigger the action again",
+        )
+    }
+
     /// True if the case meets its conditions. An empty value matches an unset field.
     pub fn applies_to(&self, case: &Case) -> bool {
         let built_in = case.content.built_in_fields();
@@ -197,7 +226,7 @@ impl CaseSpec {
     }
 
     /// The trigger at the head of an action's `after` chain.
-    fn root_trigger(&self, action: &str) -> Option<CaseTrigger> {
+    pub(crate) fn root_trigger(&self, action: &str) -> Option<CaseTrigger> {
         let named = |name: &str| self.actions.iter().find(|one| one.name == name);
         std::iter::successors(named(action), |one| named(one.after.as_deref()?))
             .take(self.actions.len())

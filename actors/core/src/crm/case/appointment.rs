@@ -141,7 +141,7 @@ pub enum AppointmentError {
     /// There is nothing to change.
     #[error("the case has no booked appointment")]
     NotBooked,
-    /// A no-show before the slot.
+    /// An outcome before the slot.
     #[error("the appointment has not started yet: cancel it instead")]
     NotStarted,
     /// Only open cases are booked.

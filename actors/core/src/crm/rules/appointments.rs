@@ -17,6 +17,9 @@ use crate::state::State;
 use crate::state::command::{Rejection, Reply};
 use crate::time::TimeMs;
 
+/// How long before its slot an appointment can be completed.
+const EARLY_ARRIVAL_MS: u64 = limits::DAY_MS / 2;
+
 fn refuse_if(condition: bool, error: AppointmentError) -> Result<(), Rejection> {
     if condition {
         return Err(Rejection::Appointment(error));
@@ -60,6 +63,10 @@ impl State {
                 end_booking(&mut after, AppointmentState::NoShow)?;
             }
             AppointmentChange::Complete => {
+                refuse_if(
+                    booking.is_some_and(|one| one.start > now.plus(EARLY_ARRIVAL_MS)),
+                    AppointmentError::NotStarted,
+                )?;
                 end_booking(&mut after, AppointmentState::Completed)?;
                 if let Some(visit) = visit_of(&after, now).filter(|_| after != before) {
                     // It fails only if the customer is being removed, and has no timeline any more.

@@ -6,30 +6,17 @@
 use std::collections::BTreeSet;
 
 use crate::call::data::Variables;
-use crate::crm::case::action::{case_variables, render_case_template};
-use crate::crm::case::{ActionResult, ActionRun, Case, CaseAction, read_case};
+use crate::crm::case::action::WEBHOOK_TARGET;
+use crate::crm::case::{ActionResult, ActionRun, Case, CaseAction, CaseEffect, read_case};
 use crate::ids::{CaseId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::operations::job::{Job, JobRow, JobState, JobStatus, QueueId};
+use crate::operations::job::{Job, JobChange, JobRow, JobState, JobStatus, QueueId};
 use crate::ports::Rows;
 use crate::state::State;
 use crate::state::command::{Rejection, Reply};
 
-const REPEAT: &str = "it has already run for this `once_per` value, or its last run is unresolved";
-
-/// An unresolved run counts whatever its key is, because its next attempt sends the current case.
-fn is_repeat(rows: &dyn Rows, case: &Case, action: &CaseAction, key: Option<u32>) -> bool {
-    let is_unresolved = |run: &ActionRun| {
-        run.result.is_none()
-            && run
-                .queue()
-                .row(rows, &run.item())
-                .is_some_and(|row| row.status.state != JobState::Discarded)
-    };
-    let mut runs = case.actions.iter().filter(|run| run.action == action.name);
-    key.is_some() && runs.any(|run| run.once_key == key || is_unresolved(run))
-}
+const REPEAT: &str = "it has already run for this `once_per` value";
 
 impl State {
     /// Runs the triggered actions, and those that they trigger.
@@ -43,13 +30,22 @@ impl State {
                 self.start_case_action(rows, &case, &action);
             }
         }
+        for (tenant, id) in std::mem::take(&mut self.batch.case_actions.corrected) {
+            if let Some(case) = read_case(rows, &tenant, id) {
+                self.retry_failed_case_actions(rows, &case);
+            }
+        }
         self.batch.case_actions.withheld.clear();
     }
 
     fn start_case_action(&mut self, rows: &mut dyn Rows, before: &Case, action: &CaseAction) {
         let (queue, mut case) = (action.effect.queue(), before.clone());
         let once_key = self.once_key(rows, before, action);
-        let is_repeat = is_repeat(rows, before, action, once_key);
+        let is_repeat = once_key.is_some()
+            && before
+                .actions
+                .iter()
+                .any(|run| run.action == action.name && run.once_key == once_key);
         let run = ActionRun {
             id: self.mint_id(),
             action: action.name.clone(),
@@ -102,13 +98,21 @@ impl State {
         }
     }
 
-    /// The hash of an action's `once_per` value. Unset counts as a value too.
     fn once_key(&self, rows: &dyn Rows, case: &Case, action: &CaseAction) -> Option<u32> {
-        let template = action.once_per.as_ref()?;
-        let values = case_variables(rows, self.site(&case.tenant)?, case);
-        let value = render_case_template(template, &values).unwrap_or_default();
-        let [a, b, c, d, ..] = *blake3::hash(value.as_bytes()).as_bytes();
-        Some(u32::from_be_bytes([a, b, c, d]))
+        action.once_key(rows, self.site(&case.tenant)?, case)
+    }
+
+    /// Retries the failed actions of a corrected case. A failed webhook may have had an effect, so it needs an operator.
+    fn retry_failed_case_actions(&mut self, rows: &mut dyn Rows, case: &Case) {
+        for run in &case.actions {
+            if run.result.is_none()
+                && !run.target.starts_with(WEBHOOK_TARGET)
+                && let Some(row) = run.queue().row(&*rows, &run.item())
+                && row.status.state == JobState::Failed
+            {
+                self.change_jobs(rows, &run.queue(), JobChange::Retry(vec![row.status.job]));
+            }
+        }
     }
 
     /// Completes a job, with the case fields from a remote action's response.
@@ -149,7 +153,6 @@ impl State {
         (action, item): (&CaseAction, &str),
         fields: Variables,
     ) -> Result<(), String> {
-        // The case may have been corrected since the trigger.
         let once_key = self.once_key(rows, case, action);
         let result = self.apply_case_effect(rows, case, action, fields)?;
         let is_done = matches!(result, ActionResult::Done(_));
@@ -157,7 +160,10 @@ impl State {
         let mut after = before.clone();
         if let Some(run) = after.actions.iter_mut().rfind(|run| run.item() == item) {
             run.result = Some(result);
-            run.once_key = once_key.filter(|_| is_done);
+            // A retry may have used a corrected value. A webhook is sent only with that of its trigger.
+            if !matches!(action.effect, CaseEffect::Webhook(_)) {
+                run.once_key = once_key.filter(|_| is_done);
+            }
         }
         self.replace_case(rows, Some(&before), Some(&after));
         let fields = [

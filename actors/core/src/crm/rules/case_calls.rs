@@ -4,7 +4,7 @@
 //! Case and task follow each other: another time, owner or customer of the case changes the task, and each call for
 //! the task is noted on the case, with the time of the next one.
 
-use crate::crm::case::{Case, CaseEffect, CaseOwner};
+use crate::crm::case::{Case, CaseEffect, CaseOwner, CaseTrigger};
 use crate::limits;
 use crate::outbound::task::{NewTask, Task, keys, tasks_by_index};
 use crate::ports::Rows;
@@ -39,10 +39,8 @@ impl State {
         before: Option<&Case>,
         after: &Case,
     ) {
-        if let Some(old) = before.and_then(Case::booking)
-            && after.booking() != Some(old)
-        {
-            self.end_appointment_tasks(rows, after);
+        if let Some(before) = before {
+            self.end_outdated_tasks(rows, before, after);
         }
         let old = before.and_then(|before| self.promised_call(before));
         let new = self.promised_call(after);
@@ -71,17 +69,34 @@ impl State {
         }
     }
 
-    /// Ends the tasks that would confirm or remind of an appointment that has moved or ended.
-    fn end_appointment_tasks(&mut self, rows: &mut dyn Rows, case: &Case) {
-        let list = keys::by_case(&case.tenant, case.id);
-        for task in tasks_by_index(rows, &case.tenant, (&list, None), limits::TASKS_OF_ONE) {
-            let spec = self
-                .site(&case.tenant)
-                .and_then(|site| site.case_kind(&case.content.kind));
-            let is_outdated = spec.is_some_and(|spec| spec.announces_booking(&task.why));
-            if is_outdated || task.data.appointment.is_some() {
-                self.end_task(rows, task, "the appointment has changed".to_owned());
-            }
+    /// Ends the action tasks whose trigger this change has reversed, or that would call the wrong customer.
+    fn end_outdated_tasks(&mut self, rows: &mut dyn Rows, before: &Case, after: &Case) {
+        use CaseTrigger::{AppointmentReminder, Booked, Cancelled, Closed, NoShow, Waiting};
+
+        let (old, new) = (&before.content, &after.content);
+        let is_moved =
+            before.appointment().is_some() && before.appointment() != after.appointment();
+        let is_reassigned = old.customer.is_some() && old.customer != new.customer;
+        if !self.has_level(3) || !(is_moved || is_reassigned || old.state != new.state) {
+            return;
+        }
+        let list = keys::by_case(&after.tenant, after.id);
+        for task in tasks_by_index(rows, &after.tenant, (&list, None), limits::TASKS_OF_ONE) {
+            let trigger = self
+                .site(&after.tenant)
+                .and_then(|site| site.case_kind(&new.kind)?.root_trigger(&task.why));
+            let is_for_appointment = task.data.appointment.is_some()
+                || matches!(
+                    trigger,
+                    Some(Booked | AppointmentReminder | Cancelled | NoShow)
+                );
+            let why = match trigger {
+                _ if is_moved && is_for_appointment => "the appointment has changed",
+                Some(_) if is_reassigned => "the case has another customer",
+                Some(Closed | Waiting) if old.state != new.state => "the case's state has changed",
+                _ => continue,
+            };
+            self.end_task(rows, task, why.to_owned());
         }
     }
 

@@ -10,6 +10,7 @@ use crate::crm::case::appointment::BOOKING_HEADER;
 use crate::crm::case::{
     ActionResult, Case, CaseAction, CaseChange, CaseEdit, CaseEffect, CaseStepTarget,
 };
+use crate::crm::customer::read_customer;
 use crate::ids::{AccountId, CampaignName};
 use crate::limits;
 use crate::number::E164;
@@ -21,6 +22,31 @@ use crate::state::State;
 
 const NO_ADDRESS: &str = "the customer has no address on this channel";
 const OPTED_OUT: &str = "the recipient is on the DNC list";
+
+/// Mobile ranges of common numbering plans. They only rank a customer's numbers.
+const MOBILE_PREFIXES: &str = "+316 +3246 +3247 +3248 +3249 +336 +337 +346 +347 +3519 +3538 +393 +4175 +4176 +4177 +4178 \
+    +4179 +43650 +43660 +43664 +4367 +4368 +4369 +447 +467 +4915 +4916 +4917 +614 +8170 +8180 +8190 +8210 \
+    +8613 +8614 +8615 +8616 +8617 +8618 +8619 +905";
+
+/// The first mobile among the case's and its customer's numbers, or else the first of them.
+fn sms_number(rows: &dyn Rows, case: &Case) -> Option<E164> {
+    let customer = case
+        .content
+        .customer
+        .as_ref()
+        .and_then(|id| read_customer(rows, &case.tenant, id));
+    let known = customer.into_iter().flat_map(|one| one.profile.numbers);
+    case.content
+        .number
+        .into_iter()
+        .chain(known)
+        .min_by_key(|number| {
+            let text = number.to_string();
+            !MOBILE_PREFIXES
+                .split(' ')
+                .any(|prefix| text.starts_with(prefix))
+        })
+}
 
 fn skipped(reason: &str) -> ActionResult {
     ActionResult::Skipped(reason.to_owned())
@@ -93,10 +119,12 @@ impl State {
             case_variables(&*rows, site, case),
             account.medium() == Medium::Email,
         );
-        let address = match (
-            &action.to,
-            values.get(if is_email { EMAIL } else { "number" }),
-        ) {
+        let own = if is_email {
+            values.get(EMAIL).cloned()
+        } else {
+            sms_number(rows, case).map(|number| number.to_string())
+        };
+        let address = match (&action.to, &own) {
             (Some(to), _) => render_case_template(to, &values)?,
             (None, Some(own)) => own.clone(),
             (None, None) => return Ok(skipped(NO_ADDRESS)),
@@ -125,6 +153,16 @@ impl State {
             && let Some(tag) = case.booking_tag(self.meta.now)
         {
             content.headers.insert(BOOKING_HEADER.to_owned(), tag);
+        }
+        let is_own = own
+            .iter()
+            .chain(values.get("number"))
+            .any(|own| own.eq_ignore_ascii_case(address.trim()));
+        if !is_own {
+            content.headers.insert(
+                MessageContent::THIRD_PARTY_HEADER.to_owned(),
+                "yes".to_owned(),
+            );
         }
         let message = OutboundMessage {
             account: account.clone(),
@@ -165,6 +203,11 @@ impl State {
             .ok_or("the campaign was removed")?
             .content;
         let mut values = case_variables(&*rows, site, case);
+        let number = match content.medium() {
+            Some(Medium::Sms) => sms_number(rows, case),
+            _ => case.content.number,
+        };
+        values.extend(number.map(|number| ("number".to_owned(), number.to_string())));
         let recipient = if content.medium() == Some(Medium::Email) {
             values.get(EMAIL).and_then(|address| address_key(address))
         } else {
@@ -188,7 +231,7 @@ impl State {
         let task = NewTask {
             campaign: campaign.clone(),
             customer: case.content.customer.clone(),
-            number: case.content.number,
+            number,
             due: action.delay.map(|delay| self.meta.now.plus(delay.as_ms())),
             case: Some(case.id),
             agent: None,

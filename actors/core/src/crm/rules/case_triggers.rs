@@ -12,6 +12,8 @@ pub(crate) struct TriggeredActions {
     pub(crate) queue: VecDeque<(TenantId, CaseId, CaseAction)>,
     /// Cases whose outbound actions are left to an operator, with the reason.
     pub(crate) withheld: BTreeMap<CaseId, &'static str>,
+    /// Cases with unfinished actions whose fields have changed.
+    pub(crate) corrected: Vec<(TenantId, CaseId)>,
 }
 
 impl State {
@@ -22,6 +24,15 @@ impl State {
     /// Fires the triggers of a new or changed case.
     pub(crate) fn fire_case_changes(&mut self, before: Option<&Case>, after: &Case) {
         let (old, new) = (before.map(|case| &case.content), &after.content);
+        if after.is_open()
+            && after.actions.iter().any(|run| run.result.is_none())
+            && old.is_some_and(|old| old.fields != new.fields)
+        {
+            self.batch
+                .case_actions
+                .corrected
+                .push((after.tenant.clone(), after.id));
+        }
         let left = old.map(|old| old.state).filter(|state| *state != new.state);
         let entered = |state: CaseState| left.is_some() && new.state == state;
         let triggers = [

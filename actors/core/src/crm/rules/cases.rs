@@ -317,7 +317,9 @@ impl State {
         if let Some(to) = edit.step {
             let step = step_to(spec, &case, to)?;
             case.content.step.clone_from(&step.title);
-            case.step_due = self.term_end(site, spec, step.due);
+            if step.title != before.content.step || !self.has_level(3) {
+                case.step_due = self.term_end(site, spec, step.due);
+            }
         }
         if edit.due.is_some() && edit.due != case.content.due {
             ahead("the date", edit.due, now)?;
@@ -338,6 +340,17 @@ impl State {
         }
         if let Some(customer) = edit.customer {
             let customer = known_customer(rows, tenant, &customer)?;
+            let is_replaced = case
+                .content
+                .customer
+                .as_ref()
+                .is_some_and(|old| *old != customer.profile.id);
+            if is_replaced && self.has_level(3) {
+                // The number would still reach the former customer.
+                case.content
+                    .number
+                    .take_if(|number| !customer.profile.numbers.contains(number));
+            }
             case.content.customer = Some(customer.profile.id);
         }
         if let Some(subject) = edit.subject {
