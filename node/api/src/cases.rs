@@ -154,10 +154,16 @@ pub struct CaseRequest {
     /// Creates the case without running its opening actions, as an import does. Ignored for agents and in updates.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub skip_actions: Option<bool>,
-    /// Its ID in another system, unique within the type and client. With it, `due` may be in the past. Ignored for
-    /// agents and in updates.
+    /// Its ID in another system, unique within the type and client. With it, a new case may have a `state`, a `step`
+    /// and a past `due`. Ignored for agents and in updates.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub external_id: Option<String>,
+    /// When a new case with an `external_id` was opened.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub opened: Option<String>,
+    /// When a new case with an `external_id` was closed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub closed: Option<String>,
 }
 
 /// A case type.

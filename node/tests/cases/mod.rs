@@ -164,4 +164,7 @@ async fn external_id_admits_an_overdue_case_once() {
     let page = bench.get("/v1/cases?overdue=true&external_id=T-1").await;
     assert_eq!(page["cases"][0]["external_id"], "T-1");
     assert_eq!(page["cases"][1], Value::Null);
+    let done = json!({"kind": "repair", "external_id": "T-2", "state": "Closed", "opened": "2020-01-01T08:00:00Z"});
+    let (_, case, text) = bench.ask("POST", "/v1/cases", Some(&done)).await;
+    assert_eq!(case["closed_at"], "2020-01-01T08:00:00.000Z", "{text}");
 }

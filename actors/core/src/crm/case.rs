@@ -413,6 +413,26 @@ pub struct NewCase {
     /// See [`Case::external_id`]. Such a case may already be overdue.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub external_id: Option<String>,
+    /// Its progress in the system that it came from.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub progress: Option<Box<CaseProgress>>,
+}
+
+/// The progress of an imported case.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CaseProgress {
+    /// Defaults to closed with `closed_at`, and otherwise to open.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub state: Option<CaseState>,
+    /// Defaults to the first step.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub step: Option<String>,
+    /// Defaults to `closed_at`, or else to now.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub opened_at: Option<TimeMs>,
+    /// Defaults to `opened_at`, if it is closed.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub closed_at: Option<TimeMs>,
 }
 
 impl NewCase {
@@ -433,6 +453,7 @@ impl NewCase {
             agent: None,
             skip_actions: false,
             external_id: None,
+            progress: None,
         }
     }
 }

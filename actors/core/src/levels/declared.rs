@@ -49,6 +49,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("Case.actions", 3),
     ("Case.external_id", 3),
     ("NewCase.external_id", 3),
+    ("NewCase.progress", 3),
     ("CaseSpec.actions", 3),
     ("NewCase.skip_actions", 3),
     ("MetaRow.restored_at", 3),

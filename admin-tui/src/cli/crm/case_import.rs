@@ -147,12 +147,16 @@ fn schema(kinds: &[CaseKind]) -> Schema {
     let built_in = [
         Field::new("external_id", "ticketid ticketnumber caseid casenumber"),
         Field::new("kind", "casetype type"),
-        Field::new("subject", "summary betreff"),
+        Field::new("subject", "summary title betreff"),
         Field::new("customer", crm::CUSTOMER_ID),
         Field::new("number", "phone phonenumber telephone telefon"),
         Field::new("client", ""),
         Field::new("owner", "assignee"),
         Field::new("due", "duedate").with_format(CellFormat::Date),
+        Field::new("state", "status"),
+        Field::new("step", "stage"),
+        Field::new("opened", "openedat created createdat").with_format(CellFormat::Date),
+        Field::new("closed", "closedat").with_format(CellFormat::Date),
         Field::new("call_back", "").with_format(CellFormat::Date),
         Field::new("note", "notes description"),
     ];
@@ -175,8 +179,13 @@ fn wish(table: &Table, row: &Row, kinds: &[CaseKind], args: &CaseImportArgs) -> 
     let mut cells = std::collections::BTreeMap::new();
     for (column, text) in filled {
         cells.insert(column, text);
+        // A case type may have its own field with one of these names.
+        let is_built_in = !kinds
+            .iter()
+            .flat_map(|kind| &kind.fields)
+            .any(|field| field.name == *column);
         let own = match column.as_str() {
-            "external_id" => &mut wish.external_id,
+            "external_id" if is_built_in => &mut wish.external_id,
             "kind" => &mut wish.kind,
             "subject" => &mut wish.subject,
             "customer" => &mut wish.customer,
@@ -185,6 +194,10 @@ fn wish(table: &Table, row: &Row, kinds: &[CaseKind], args: &CaseImportArgs) -> 
             "owner" => &mut wish.owner,
             "due" => &mut wish.due,
             "call_back" => &mut wish.call_back,
+            "state" => &mut wish.state,
+            "step" => &mut wish.step,
+            "opened" if is_built_in => &mut wish.opened,
+            "closed" if is_built_in => &mut wish.closed,
             "note" => &mut wish.note,
             field => {
                 wish.fields.insert(field.to_owned(), Some(text.clone()));

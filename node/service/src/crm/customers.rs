@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strowger_api as api;
+use strowger_core::conversation::read::customers_at;
 use strowger_core::crm::Profile;
 use strowger_core::crm::merge::read_merged;
 use strowger_core::crm::rules::customers::{customers_by_number, read_customer};
@@ -229,12 +230,13 @@ pub fn resolve_customer(
     }
     let number = numbering::e164(&site.numbering, text);
     let found = number.map(|number| customers_by_number(rows, &site.tenant, number));
+    let found = found.unwrap_or_else(|| customers_at(rows, &site.tenant, &text.to_lowercase()));
     let told: String = text.chars().take(40).collect();
-    match found.unwrap_or_default().as_slice() {
+    match found.as_slice() {
         [only] => Ok(only.profile.id.clone()),
         [] => Err(format!("unknown customer {told}")),
         _ => Err(format!(
-            "several customers have the number {told}: specify a customer id"
+            "several customers have the number or address {told}: specify a customer id"
         )),
     }
 }

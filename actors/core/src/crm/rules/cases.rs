@@ -6,9 +6,9 @@
 
 use crate::call::cdr::read_cdr;
 use crate::crm::case::{
-    Case, CaseChange, CaseContent, CaseEdit, CaseList, CaseNote, CaseOwner, CaseSearch, CaseSpec,
-    CaseState, CaseStep, CaseStepTarget, NOBODY, NewCase, SlaDuration, case_key, find_cases,
-    first_due, index_rows, next_timer, read_case,
+    Case, CaseChange, CaseContent, CaseEdit, CaseList, CaseNote, CaseOwner, CaseProgress,
+    CaseSearch, CaseSpec, CaseState, CaseStep, CaseStepTarget, NOBODY, NewCase, SlaDuration,
+    case_key, find_cases, first_due, index_rows, next_timer, read_case,
 };
 use crate::crm::case_sum::CaseSumRow;
 use crate::crm::customer::read_customer;
@@ -116,8 +116,9 @@ impl State {
     ) -> Result<Reply, Rejection> {
         let skips_actions = matches!(&change, CaseChange::Open(new) if new.skip_actions);
         let planned = self.plan_case(rows, tenant, change)?;
+        let is_history = planned.before.is_none() && !planned.after.is_open();
         let (id, version) = self.write_case(rows, planned, self.written_by());
-        if skips_actions {
+        if skips_actions || is_history {
             self.batch
                 .case_actions
                 .queue
@@ -280,11 +281,44 @@ impl State {
             content,
         };
         remind(&mut case, spec, now);
+        if let Some(progress) = new.progress {
+            self.restore_progress(&mut case, (site, spec), *progress)?;
+        }
         self.add_note(&mut case, new.note)?;
         Ok(PlannedCase {
             before: None,
             after: case,
         })
+    }
+
+    /// Gives an imported case its step, state and dates.
+    fn restore_progress(
+        &self,
+        case: &mut Case,
+        (site, spec): (&Site, &CaseSpec),
+        progress: CaseProgress,
+    ) -> Result<(), Rejection> {
+        let now = self.meta.now;
+        if let Some(title) = progress.step {
+            let step = step_to(spec, case, CaseStepTarget::Named(title))?;
+            case.content.step.clone_from(&step.title);
+            case.step_due = self.term_end(site, spec, step.due);
+        }
+        if let Some(state) = progress
+            .state
+            .or(progress.closed_at.map(|_| CaseState::Closed))
+        {
+            self.turn(case, (site, spec), state);
+        }
+        case.opened_at = progress
+            .opened_at
+            .into_iter()
+            .chain(progress.closed_at)
+            .fold(now, Ord::min);
+        if !case.is_open() {
+            case.closed_at = Some(progress.closed_at.unwrap_or(case.opened_at).min(now));
+        }
+        Ok(())
     }
 
     fn plan_edit(

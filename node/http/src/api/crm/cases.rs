@@ -11,8 +11,8 @@ use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_api::ops::{CaseCountQuery, CaseQuery, VersionQuery};
 use strowger_core::crm::case::{
-    CaseChange, CaseEdit, CaseList, CaseOwner, CaseSearch, CaseState, CaseStepTarget, CountBy,
-    NOBODY, NewCase, PLACE_BYTES, SlaDuration,
+    CaseChange, CaseEdit, CaseList, CaseOwner, CaseProgress, CaseSearch, CaseState, CaseStepTarget,
+    CountBy, NOBODY, NewCase, PLACE_BYTES, SlaDuration,
 };
 use strowger_core::crm::{Case, CaseSpec, HistorySubject};
 use strowger_core::ids::{AgentId, CallId, CaseId, ClientName, CustomerId, KindName};
@@ -324,9 +324,18 @@ impl Desk {
             let known = known.join(", ");
             return Err(format!("unknown case type {kind}; available: {known}"));
         }
-        if wish.state.is_some() || wish.step.is_some() {
+        let takes_id = self.agent.is_none() && reader.require_level(3, "external IDs").is_ok();
+        let external_id = non_blank(wish.external_id).filter(|_| takes_id);
+        let progress = CaseProgress {
+            state: wish.state.as_deref().map(parse_state).transpose()?,
+            step: wish.step,
+            opened_at: self.optional(wish.opened)?,
+            closed_at: self.optional(wish.closed)?,
+        };
+        let progress = (progress != CaseProgress::default()).then(|| Box::new(progress));
+        if progress.is_some() && external_id.is_none() {
             return Err(
-                "cannot set the state or step of a new case: it opens at its first step".to_owned(),
+                "a new case opens now at its first step, unless it has an external ID".to_owned(),
             );
         }
         let none = BTreeMap::new();
@@ -351,9 +360,9 @@ impl Desk {
         let has_actions = site
             .case_kind(&kind)
             .is_some_and(|spec| !spec.actions.is_empty());
-        let takes_id = self.agent.is_none() && reader.require_level(3, "external IDs").is_ok();
         Ok(NewCase {
-            external_id: non_blank(wish.external_id).filter(|_| takes_id),
+            external_id,
+            progress,
             skip_actions: has_actions && self.agent.is_none() && wish.skip_actions == Some(true),
             subject: non_blank(wish.subject).unwrap_or_default(),
             customer: customer.transpose()?,
@@ -395,10 +404,7 @@ impl Desk {
         if of_new.into_iter().any(Option::is_some) {
             return Err("a case's type, client and number cannot be changed".to_owned());
         }
-        let state = wish.state.map(|word| {
-            let state = CaseState::from_name(word.trim());
-            state.ok_or("invalid case state: use open, waiting or closed")
-        });
+        let state = wish.state.as_deref().map(parse_state);
         let step = wish.step.map(|title| match title.trim() {
             "" => CaseStepTarget::Next,
             title => CaseStepTarget::Named(title.to_owned()),
@@ -427,6 +433,11 @@ impl Desk {
             call: call_of(wish.call)?,
         })
     }
+}
+
+fn parse_state(word: &str) -> Result<CaseState, &'static str> {
+    CaseState::from_name(&word.trim().to_lowercase())
+        .ok_or("invalid case state: use open, waiting or closed")
 }
 
 fn call_of(text: Option<String>) -> Result<Option<CallId>, String> {

@@ -213,6 +213,7 @@ fn wish_of(change: &CaseChange) -> api::CaseRequest {
                 agent: _,
                 skip_actions: _,
                 external_id: _,
+                progress: _,
             } = new;
             api::CaseRequest {
                 kind: Some(kind.to_string()),
