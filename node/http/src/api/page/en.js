@@ -124,6 +124,7 @@ export default {
   case_title: 'Create a case or select an open one',
   new_case: 'New: {kind}',
   case_subject: 'Subject',
+  edit_fields: 'Edit fields',
   case_note: 'Case note',
   key_close_too: 'Close case with the outcome',
   discard: 'Discard',

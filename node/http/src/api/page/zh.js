@@ -124,6 +124,7 @@ export default {
   case_title: '新建工单，还是继续已有工单？',
   new_case: '新建：{kind}',
   case_subject: '事由',
+  edit_fields: '编辑字段',
   case_note: '工单备注',
   key_close_too: '随服务小结一起结案',
   discard: '取消此项',

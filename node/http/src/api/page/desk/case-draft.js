@@ -4,9 +4,9 @@
 import { appointment, dayAfter, say } from '../say.js';
 import { Appointment } from './appointment.js';
 import { selected } from './conversations.js';
-import { askTime, choose } from './dialog.js';
-import { focus, store } from './store.js';
-import { Button, Field, Icon, Panel, SaveStatus, html } from './ui.js';
+import { askTime, choose, openForm } from './dialog.js';
+import { attempt, focus, redraw, store } from './store.js';
+import { Button, Facts, Field, Icon, Panel, SaveStatus, html } from './ui.js';
 /** @import { Case, CaseEdits, CaseKind, Desk, Draft } from './types.js' */
 
 const HOUR_MS = 3_600_000;
@@ -91,6 +91,34 @@ export function CustomFields(kind, card, values, onChange) {
   });
 }
 
+/** @typedef {{kinds?: CaseKind[], card?: Desk['card'], onChange?: (changed: Case) => unknown, options?: Parameters<typeof openForm>[4]}} FieldHooks */
+
+/** Sends only the changed fields, since an action may write others meanwhile. @param {Case} one @param {FieldHooks} hooks */
+async function editFields(one, { card, onChange, options = { outlivesCall: true } }) {
+  const path = `/v1/cases/${one.id}`;
+  /** @type {[Case, CaseKind[]]} */
+  const [{ fields: before }, kinds] = await Promise.all([store.link.read(path), store.link.read('/v1/cases/kinds')]);
+  const kind = kinds.find(({ name }) => name === one.kind);
+  /** @type {CaseEdits['fields']} */
+  let values = before;
+  const inputs = () => kind && CustomFields(kind, card, values, (edited) => {
+    values = edited;
+    redraw();
+  });
+  const save = () => store.link.change(path,
+    { fields: Object.fromEntries(Object.entries(values ?? {}).filter(([name, text]) => text !== before[name])) });
+  const changed = await openForm(caseName(one), say('save_fields'), inputs, save, options);
+  if (changed) onChange?.(changed);
+}
+
+/** An existing case's fields, and the button that edits them. @param {Case} one @param {FieldHooks} hooks */
+export function CaseFields(one, hooks) {
+  const titles = new Map(hooks.kinds?.find(({ name }) => name === one.kind)?.fields.map(({ name, title }) => [name, title]));
+  return html`
+    ${Facts(Object.entries(one.fields ?? {}).map(([name, text]) => [titles.get(name) || name, text]))}
+    <p class="row">${Button(say('edit_fields'), () => attempt(() => editFields(one, hooks)), { id: 'edit-fields' })}</p>`;
+}
+
 /** Opens the drafted case at once, because an appointment needs one. @param {Desk} desk @returns {Promise<Case>} */
 async function openDraftedCase(desk) {
   const opened = await store.link.write('POST', '/v1/cases', { ...draftOf(desk).case, call: desk.call?.id }, false);
@@ -113,6 +141,7 @@ export function CaseDraft(desk) {
     ${drafted && Field('subject', say(`case_${field}`), drafted[field] ?? '',
       (text) => editCase(desk, { [field]: text }), { maxlength: 250 })}
     ${kind && CustomFields(kind, desk.card, drafted?.fields, (fields) => editCase(desk, { fields }))}
+    ${existing && CaseFields(existing, { kinds: desk.case_kinds, card: desk.card })}
     ${at && html`<p class="inline">${Icon('calendar-clock')}${say('calls_again', { time: appointment(at) })}</p>`}
     ${(kind || existing) && Appointment(existing, { create: () => openDraftedCase(desk) })}
     <p class="row">

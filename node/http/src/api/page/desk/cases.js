@@ -2,10 +2,10 @@
 
 import { appointment, moment, say } from '../say.js';
 import { Appointment } from './appointment.js';
-import { caseName } from './case-draft.js';
+import { CaseFields, caseName } from './case-draft.js';
 import { confirm } from './dialog.js';
 import { attempt, inform, redraw, send, store } from './store.js';
-import { Button, Empty, Facts, Key, Lines, Panel, SearchBox, digit, html, joined, submitting } from './ui.js';
+import { Button, Empty, Key, Lines, Panel, SearchBox, digit, html, joined, submitting } from './ui.js';
 /** @import { Case, Desk } from './types.js' */
 
 const LISTED_MAX = 50;
@@ -125,10 +125,12 @@ export function CaseDetails(desk, buttons) {
   if (!one) return null;
   // Another case may become the most urgent while the agent types.
   const onFocus = () => (selectedId = one.id);
+  /** @param {Case} changed */
+  const onChange = (changed) => ([loaded, selectedId] = [changed, changed.id]);
   return Panel('case-details', caseName(one), html`
     <p class="row">${buttons}</p>
-    ${Facts(Object.entries(one.fields ?? {}))}
-    ${Appointment(one, { onChange: (changed) => ([loaded, selectedId] = [changed, changed.id]) })}
+    ${CaseFields(one, { onChange })}
+    ${Appointment(one, { onChange })}
     <form class="inline" onSubmit=${submitting(() => addNote(one))}>
       ${SearchBox('case-note', say('case_note'), notes.get(one.id) ?? '', (text) => notes.set(one.id, text),
         { maxlength: 500, onFocus })}

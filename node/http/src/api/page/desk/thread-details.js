@@ -3,7 +3,7 @@
 import { newId } from '../link.js';
 import { clock, say } from '../say.js';
 import { Appointment } from './appointment.js';
-import { CustomFields, caseName } from './case-draft.js';
+import { CaseFields, CustomFields, caseName } from './case-draft.js';
 import { compose, senders } from './compose.js';
 import { choose, openForm } from './dialog.js';
 import { CRM_WINDOW, CustomerPanels } from './screen-pop.js';
@@ -60,6 +60,8 @@ function WrapUp(thread) {
       ${Button(say('key_transfer'), () => transfer(thread), { id: 'thread-transfer' })}
     </p>
     ${context?.case && html`<p class="inline">${Icon('clipboard-list')}${caseName(context.case)}</p>`}
+    ${context?.case && CaseFields(context.case,
+      { kinds: context.case_kinds, card: context.card, onChange: (changed) => (context.case = changed), options: { owner: thread } })}
     ${context?.case && Appointment(context.case, { onChange: (changed) => (context.case = changed), options: { owner: thread } })}
     <form class="stack" onSubmit=${submitting(() => closeThread(thread))}>
       ${outcomes.length > 0 && Select('thread-outcome', say('outcome'), local.outcome, (outcome) => thread.remember({ outcome }),
