@@ -58,6 +58,7 @@ export type Case = {
   closed_at: string | null;
   customer: string | null;
   due_at: string | null;
+  external_id: string | null;
   fields: Record<string, string>;
   id: string;
   kind: string;
@@ -101,13 +102,16 @@ export type CaseWish = {
   call_back: string | null;
   case: string | null;
   client: string | null;
+  closed: string | null;
   command: string | null;
   customer: string | null;
   due: string | null;
+  external_id: string | null;
   fields: Record<string, string | null>;
   kind: string | null;
   note: string | null;
   number: string | null;
+  opened: string | null;
   owner: string | null;
   skip_actions: boolean | null;
   state: CaseState | null;
