@@ -11,9 +11,10 @@ use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::carrier::answer;
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::message::{Message, description};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{eventually, within_time};
 
 const SOON: Duration = Duration::from_secs(60);
+const T1: Duration = Duration::from_millis(500);
 const ROUNDS: usize = 40;
 const BURST: usize = 25;
 const SITE: &str = r#"
@@ -59,6 +60,7 @@ fn far_side(address: &str, answers: bool) -> Arc<Mutex<FarSide>> {
         };
         let mut buffer = vec![0; 65_535];
         let mut ringing: BTreeMap<String, (Message, SocketAddr)> = BTreeMap::new();
+        let mut unacked: BTreeMap<String, (Message, SocketAddr, Instant)> = BTreeMap::new();
         while let Some(shared) = weak.upgrade() {
             let received = socket.recv_from(&mut buffer).ok();
             let mut side = shared.lock().expect("no panic");
@@ -69,11 +71,17 @@ fn far_side(address: &str, answers: bool) -> Arc<Mutex<FarSide>> {
                     None => {}
                     Some("ACK") => {
                         side.acked.insert(request.call_id());
+                        unacked.remove(&request.call_id());
                     }
                     Some("INVITE") if request.tag("To").is_some() => {
                         side.reinvited.insert(request.call_id());
                         respond(&request, 200, from);
                     }
+                    // The Accepted state absorbs retransmissions (RFC 6026).
+                    Some("INVITE")
+                        if unacked
+                            .get(&request.call_id())
+                            .is_some_and(|(first, ..)| first.branch() == request.branch()) => {}
                     Some("INVITE") => {
                         side.calls
                             .entry(request.user("To"))
@@ -98,9 +106,15 @@ fn far_side(address: &str, answers: bool) -> Arc<Mutex<FarSide>> {
                 }
             }
             while side.answers
-                && let Some((_, (invite, from))) = ringing.pop_first()
+                && let Some((id, (invite, from))) = ringing.pop_first()
             {
-                respond(&invite, 200, from);
+                unacked.insert(id, (invite, from, Instant::now()));
+            }
+            for (invite, from, due) in unacked.values_mut() {
+                if *due <= Instant::now() {
+                    respond(invite, 200, *from);
+                    *due = Instant::now() + T1;
+                }
             }
         }
     });
@@ -139,6 +153,24 @@ fn start_cluster() -> Cluster {
     })
 }
 
+fn await_acks(cluster: &Cluster, carrier: &Mutex<FarSide>, count: usize) {
+    let acked = within_time(SOON, || {
+        (carrier.lock().ok()?.acked.len() >= count).then_some(())
+    });
+    assert!(
+        acked.is_some(),
+        "a customer is not connected; calls: {}; CDRs: {}",
+        json!(cluster.any_api().list("/v1/calls")),
+        json!(
+            cluster
+                .any_api()
+                .cdrs()
+                .unwrap_or_default()
+                .get(count - BURST..)
+        )
+    );
+}
+
 /// Each kill waits for 0 to 20 customers to ring. They answer while the calls fail over.
 #[test]
 #[ignore = "make test-long PART=failover"]
@@ -172,9 +204,7 @@ fn a_thousand_retried_dials_ring_once_each() {
         dialled.extend(results);
         assert_eq!(dialled.len(), BURST);
         carrier.lock().expect("no panic").answers = true;
-        eventually(SOON, "every customer is connected", || {
-            (carrier.lock().ok()?.acked.len() >= (round + 1) * BURST).then_some(())
-        });
+        await_acks(&cluster, &carrier, (round + 1) * BURST);
         let survivor = &nodes[(victim + 1) % 3];
         for (customer, (call, retry)) in dialled {
             retries.extend(retry);
