@@ -7,7 +7,7 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use strowger_table::cell::excerpt;
 use strowger_table::date::{self, DateOrder};
-use strowger_table::{Error, Options, RawTable, Row, fold};
+use strowger_table::{Error, Options, RawTable, Row, fold, number};
 
 use super::{CallLog, CallResult, LoggedCall, SKIPPED_TITLES, check_size, seconds};
 
@@ -87,11 +87,21 @@ impl Layout {
     }
 
     /// Ignores [`Row::error`], since caller names may be in any encoding and are not needed.
-    fn parse(&self, row: &Row) -> Result<Cdr, Error> {
+    fn parse(&self, row: &Row, decimal_mark: Option<char>) -> Result<Cdr, Error> {
         let cell = |name: &str| self.cell(row, name).unwrap_or_default();
-        let duration = |name: &str| match cell(name).parse::<f64>() {
-            Ok(_) => Ok(seconds(cell(name)).unwrap_or(0)),
-            Err(_) => Err(invalid(row, name, cell(name), "1260")),
+        let duration = |name: &str| -> Result<i64, Error> {
+            let text = cell(name);
+            match ['.', ','].map(|mark| number::parse(text, decimal_mark.unwrap_or(mark))) {
+                [Some(point), Some(comma)] if point != comma => {
+                    let what = format!(
+                        "the decimal mark in {name} \"{}\" is ambiguous",
+                        excerpt(text)
+                    );
+                    Err(Error::new(what, "use --decimal point or --decimal comma").at(row.line))
+                }
+                [Some(value), _] | [None, Some(value)] => Ok(seconds(&value).unwrap_or(0)),
+                [None, None] => Err(invalid(row, name, text, "1260")),
+            }
         };
         let (duration_s, billed_s) = (duration("duration")?, duration("billsec")?);
         if cell("disposition").is_empty() {
@@ -155,7 +165,7 @@ pub(super) fn read(
         let at = at
             .or_else(|| instant(&date::normalize(start, order?)?, zone))
             .ok_or_else(|| invalid(&row, "start", start, "2027-03-01 09:00:15"))?;
-        let row = layout.parse(&row)?;
+        let row = layout.parse(&row, options.decimal_mark)?;
         // Rotated files may overlap or be out of order, so the channel's latest call may be the wrong one.
         let until = (row.key.clone(), at.as_second() + ROW_GAP_S);
         let nearest = known

@@ -89,6 +89,8 @@ fn logs_saved_by_editors_and_spreadsheets_give_the_same_calls() {
     }
     let error = read(&MASTER.replace("2027-01-15", "1/2/2027")).expect_err("ambiguous");
     assert!(error.next.contains("--date-order"), "{error}");
+    let error = read(&MASTER.replace(",65,", ",1.265,")).expect_err("ambiguous");
+    assert!(error.next.contains("--decimal"), "{error}");
 }
 
 #[test]
