@@ -13,6 +13,7 @@ pub mod asterisk;
 pub mod audio_gap;
 pub mod baresip;
 pub mod behind;
+pub mod bench;
 pub mod bot;
 pub mod browser;
 pub mod capture;

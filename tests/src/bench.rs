@@ -1,0 +1,39 @@
+//! The rules of `make bench`: which results may be published, and the documents derived from them.
+
+mod figure;
+mod guard;
+
+pub use figure::{Figure, Notes, record, recorded};
+pub use guard::{Guarded, Load, percentile, ratio};
+
+use std::path::PathBuf;
+
+/// The name and the binaries' directory of the baseline build, if there is one.
+pub fn baseline() -> Option<(String, PathBuf)> {
+    let directory = variable("STROWGER_FROM_DIR")?;
+    let name = variable("FROM").unwrap_or_else(|| "the baseline".to_owned());
+    Some((name, directory.into()))
+}
+
+/// An environment variable, unless it is empty.
+pub fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+/// An environment variable that overrides a workload. If it is set, the section is not published.
+pub fn setting(name: &str) -> Option<String> {
+    variable(name).inspect(|value| withhold(format!("{name}={value} overrides the workload")))
+}
+
+/// A numeric [`setting`].
+pub fn size<T: std::str::FromStr>(name: &str, default: T) -> T {
+    setting(name).map_or(default, |text| {
+        text.parse()
+            .unwrap_or_else(|_| panic!("{name}={text} is not a valid number"))
+    })
+}
+
+/// Lets the running section finish, but keeps it off the page.
+pub fn withhold(reason: impl Into<String>) {
+    figure::notes().objections.insert(reason.into());
+}

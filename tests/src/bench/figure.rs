@@ -1,0 +1,81 @@
+//! Named results, from which the README's headlines and the capacity table are derived.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use super::Guarded;
+
+/// CPU and memory are sums over three nodes, and ratios are Strowger divided by Asterisk, unless noted.
+#[derive(Clone, Copy, Debug)]
+pub enum Figure {
+    /// `gap`: recorded SRTP calls on the failing node.
+    FailoverCalls,
+    /// `gap`: their p99 RTP gap after SIGKILL with address failover, the worse of leader and follower.
+    KillGapP99Ms,
+    /// `gap`: the same after a power loss.
+    PowerLossGapP99Ms,
+    /// `centre`: concurrent calls in the comparison with Asterisk.
+    CentreComparedCalls,
+    /// `centre`: the CPU ratio at that size.
+    CentreCpuRatio,
+    /// `centre`: concurrent calls at full size.
+    CentreCalls,
+    /// `centre`: percent of a core per concurrent call, at full size.
+    CentreCpuPercent,
+    /// `centre`: memory at full size.
+    CentreMemoryMib,
+    /// `compare`: calls per second at saturation, on one core.
+    SaturationCallRate,
+    /// `compare`: CPU per call at saturation.
+    SaturationCpuRatio,
+    /// `compare`: CPU per call at 10 calls/s.
+    LowLoadCpuRatio,
+    /// `compare`: median setup time at 10 calls/s.
+    SetupMs,
+    /// `compare`: the same for Asterisk.
+    AsteriskSetupMs,
+    /// `scale`: agents in the large site.
+    ScaleAgents,
+    /// `scale`: CPU per queued call in the large site.
+    ScaleCpuMs,
+    /// `scale`: memory with the large site.
+    ScaleMemoryMib,
+    /// `storage`: disk per queued call on one node, without its recording.
+    CallDiskBytes,
+    /// `storage`: disk per second of one copy of a recording.
+    RecordingBytesPerSecond,
+}
+
+/// What a section reports besides its Markdown.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Notes {
+    /// Values by the name of their [`Figure`].
+    pub figures: BTreeMap<String, f64>,
+    /// Why the section must not be published.
+    pub objections: BTreeSet<String>,
+}
+
+/// Global because each section has its own process.
+static NOTES: Mutex<Notes> = Mutex::new(Notes {
+    figures: BTreeMap::new(),
+    objections: BTreeSet::new(),
+});
+
+pub(super) fn notes() -> MutexGuard<'static, Notes> {
+    NOTES.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Records a figure of the running section. A refused value keeps the section off the page.
+pub fn record(figure: Figure, value: impl Into<Guarded>) {
+    let value = value.into();
+    if let Some(number) = value.value() {
+        notes().figures.insert(format!("{figure:?}"), number);
+    } else {
+        super::withhold(format!("{figure:?} is {value}"));
+    }
+}
+
+/// Everything that the running section has reported.
+pub fn recorded() -> Notes {
+    notes().clone()
+}

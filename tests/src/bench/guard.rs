@@ -1,0 +1,104 @@
+//! Percentiles and ratios that are refused where they would mislead.
+
+use std::fmt;
+
+/// Samples that must lie above a percentile.
+pub(super) const TAIL_SAMPLES: usize = 10;
+/// The CPU utilisation from which a server counts as saturated.
+pub(super) const SATURATED: f64 = 0.7;
+
+/// A result, or why there is none. It formats like a number, or as `n/a` with the reason.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Guarded {
+    /// A finite number.
+    Value(f64),
+    /// A percentile of only this many samples.
+    TooFewSamples(usize),
+    /// A ratio against a saturated peer.
+    Saturated,
+    /// Not measured, or divided by zero.
+    Undefined,
+}
+
+impl Guarded {
+    /// The number, unless it was refused.
+    pub fn value(self) -> Option<f64> {
+        match self {
+            Self::Value(value) => Some(value),
+            _ => None,
+        }
+    }
+
+    /// Combines two results, passing on a refusal of either.
+    pub fn zip_with(self, other: Self, combine: impl FnOnce(f64, f64) -> f64) -> Self {
+        match (self, other) {
+            (Self::Value(left), Self::Value(right)) => combine(left, right).into(),
+            (Self::Value(_), refused) | (refused, _) => refused,
+        }
+    }
+}
+
+impl From<f64> for Guarded {
+    fn from(value: f64) -> Self {
+        if value.is_finite() {
+            Self::Value(value)
+        } else {
+            Self::Undefined
+        }
+    }
+}
+
+impl fmt::Display for Guarded {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Value(value) => fmt::Display::fmt(value, f),
+            Self::TooFewSamples(count) => write!(f, "n/a ({count} samples)"),
+            Self::Saturated => f.write_str("n/a (saturated)"),
+            Self::Undefined => f.write_str("n/a"),
+        }
+    }
+}
+
+/// The nearest-rank percentile. p50 needs 20 samples, p90 100 and p99 1,000.
+pub fn percentile(samples: &[f64], percent: usize) -> Guarded {
+    assert!((50..100).contains(&percent), "p{percent} is unsupported");
+    let rank = (samples.len() * percent).div_ceil(100);
+    if samples.len() - rank < TAIL_SAMPLES {
+        return Guarded::TooFewSamples(samples.len());
+    }
+    let mut sorted = samples.to_vec();
+    sorted.sort_by(f64::total_cmp);
+    sorted[rank - 1].into()
+}
+
+/// The peer's condition during a measurement.
+#[derive(Clone, Copy, Debug)]
+pub enum Load {
+    /// The workload saturates every server on purpose.
+    Saturation,
+    /// The offered load is fixed.
+    Fixed {
+        /// Utilisation of the cores available to the peer, from 0 to 1, including load generators on them.
+        busy: f64,
+        /// Whether it failed calls, or dropped packets or recorded audio.
+        dropped: bool,
+    },
+}
+
+impl Load {
+    /// Whether the peer was saturated by a load that it was meant to sustain.
+    pub fn is_overloaded(self) -> bool {
+        match self {
+            Self::Saturation => false,
+            Self::Fixed { busy, dropped } => dropped || !(0.0..SATURATED).contains(&busy),
+        }
+    }
+}
+
+/// `own` divided by `peer`, unless the peer was overloaded.
+pub fn ratio(own: impl Into<Guarded>, peer: impl Into<Guarded>, peer_load: Load) -> Guarded {
+    if peer_load.is_overloaded() {
+        return Guarded::Saturated;
+    }
+    own.into().zip_with(peer.into(), |own, peer| own / peer)
+}
