@@ -4,7 +4,7 @@ mod figure;
 mod guard;
 
 pub use figure::{Figure, Notes, record, recorded};
-pub use guard::{Guarded, Load, percentile, ratio};
+pub use guard::{EFFECT_ROUNDS, Guarded, Load, effect, maximum, median, percentile, ratio};
 
 use std::path::PathBuf;
 

@@ -102,3 +102,40 @@ pub fn ratio(own: impl Into<Guarded>, peer: impl Into<Guarded>, peer_load: Load)
     }
     own.into().zip_with(peer.into(), |own, peer| own / peer)
 }
+
+/// The median of repeated runs, or NaN without any. For samples of a distribution, use [`percentile`].
+pub fn median(runs: &[f64]) -> f64 {
+    let mut sorted = runs.to_vec();
+    sorted.sort_by(f64::total_cmp);
+    match sorted.len() {
+        0 => f64::NAN,
+        count => f64::midpoint(sorted[(count - 1) / 2], sorted[count / 2]),
+    }
+}
+
+/// The largest sample, or NaN without any.
+pub fn maximum(samples: &[f64]) -> f64 {
+    samples.iter().copied().fold(f64::NAN, f64::max)
+}
+
+/// Rounds that [`effect`] needs. Pure noise puts all of them on one side in one run of 16.
+pub const EFFECT_ROUNDS: usize = 5;
+
+/// The ratio of the medians of paired rounds, with the range of the rounds' own ratios. If that range includes 1, only
+/// the range is given.
+pub fn effect(with: &[f64], without: &[f64]) -> String {
+    assert_eq!(with.len(), without.len(), "rounds are paired");
+    let ratios = with.iter().zip(without).map(|(a, b)| a / b);
+    let ratios: Vec<f64> = ratios.filter(|ratio| ratio.is_finite()).collect();
+    if ratios.len() < EFFECT_ROUNDS.max(with.len()) {
+        return format!("n/a ({} valid rounds)", ratios.len());
+    }
+    let (low, high) = (
+        ratios.iter().copied().fold(f64::NAN, f64::min),
+        maximum(&ratios),
+    );
+    if (low..=high).contains(&1.0) {
+        return format!("within noise ({low:.2}–{high:.2})");
+    }
+    format!("{:.2} ({low:.2}–{high:.2})", median(with) / median(without))
+}
