@@ -64,6 +64,9 @@ pub const RECORDINGS_CHECK_REST_MAX: Duration = Duration::from_secs(60);
 /// recordings takes two hours.
 pub const RECORDING_COPY_PAUSE: Duration = Duration::from_millis(25);
 
+/// Chunks in flight for a new replica: 200 kB, which sustains that rate up to a round trip of 200 ms.
+pub const RECORDING_COPY_WINDOW: usize = 8;
+
 /// How often a node looks whether rows of recordings are gone. If one still is at the second look, its sound
 /// is deleted: ten minutes after the row at the latest.
 pub const RECORDINGS_SWEPT: Duration = Duration::from_secs(300);

@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
+use futures_util::future::{join, join_all};
 use parking_lot::Mutex;
 use strowger_actors::wake::WakeReader;
 use strowger_cluster::Cluster;
@@ -27,7 +28,7 @@ use strowger_platform::fault::code;
 use strowger_supervisor::Inbox;
 
 use super::catalog::{self, Catalog};
-use super::layout::{Layout, LayoutChunk};
+use super::layout::{FetchedChunk, Layout, LayoutChunk};
 use crate::limits;
 use crate::schedule::{ReplicaScan, ReplicaStatus, ReplicaTargets, ReplicationSchedule};
 use crate::writer::Recordings;
@@ -97,6 +98,12 @@ fn is_unstored(row: &RecordingRow, now: TimeMs) -> bool {
         .ended_at
         .is_some_and(|end| now.since(end) >= 2 * limits::RECORDING_SETTLED_MS);
     is_overdue && row.samples == 0 && !row.key.is_empty()
+}
+
+/// Runs fetches concurrently within the rate limit, so that a WAN's round trip does not lower the rate.
+async fn paced<F: Future>(fetches: Vec<F>) -> Vec<F::Output> {
+    let pause = fetches.iter().map(|_| limits::RECORDING_COPY_PAUSE).sum();
+    join(join_all(fetches), tokio::time::sleep(pause)).await.0
 }
 
 /// The outcome of a comparison.
@@ -354,7 +361,14 @@ impl Copier {
     /// need no copy here.
     async fn compare(&self, care: Care, recordings: Vec<RecordingId>) -> Vec<RecordingId> {
         let (mut copies, mut elsewhere) = (Vec::new(), Vec::new());
+        let mut committed = Instant::now();
         for recording in recordings {
+            // After an outage, one batch can take many minutes.
+            if committed.elapsed() >= limits::RECORDINGS_LOOKED {
+                let finished = std::mem::take(&mut copies);
+                self.catalog.commit_replicas(self.node, finished).await;
+                committed = Instant::now();
+            }
             if !self.busy.lock().insert(recording) {
                 continue;
             }
@@ -413,14 +427,23 @@ impl Copier {
         let damaged = self
             .on_disk(move |own| own.store().damaged_chunks(id))
             .await?;
-        let mut samples = 0;
+        let (mut samples, mut missing) = (0, Vec::new());
         for part in &layout.parts {
             let own = part.copies.iter().filter(|(node, _)| *node == self.node);
             let own: Vec<u64> = own.map(|(_, number)| *number).collect();
             let bad = own.iter().copied().find(|number| damaged.contains(number));
-            let is_here = !own.is_empty() && bad.is_none();
-            if is_here || self.fetch(id, part, bad).await? {
+            if own.is_empty() || bad.is_some() {
+                missing.push((part, bad));
+            } else {
                 samples += part.samples;
+            }
+        }
+        for window in missing.chunks(limits::RECORDING_COPY_WINDOW) {
+            let fetches = window.iter().map(|(part, _)| part.fetch(&self.cluster, id));
+            for ((part, bad), fetched) in window.iter().zip(paced(fetches.collect()).await) {
+                if self.store(id, fetched, *bad).await? {
+                    samples += part.samples;
+                }
             }
         }
         let synced = self.on_disk(move |own| own.store().sync(id)).await?;
@@ -430,20 +453,18 @@ impl Copier {
         is_noted.then_some(Compared::Whole(samples))
     }
 
-    /// Gets a passage from another node, and writes it over the damaged one with this number, if there is one.
+    /// Stores a fetched chunk, over the damaged one with this number, if there is one.
     /// Returns whether it is here then; `None` if the whole recording is to be left alone: it was deleted, the
     /// disk takes nothing, or a node that has the passage does not answer.
-    async fn fetch(
+    async fn store(
         &self,
         id: RecordingId,
-        part: &LayoutChunk,
+        fetched: FetchedChunk,
         number: Option<u64>,
     ) -> Option<bool> {
-        tokio::time::sleep(limits::RECORDING_COPY_PAUSE).await;
         if !self.recordings.has_disk_space() || !catalog::row_exists(&*self.cluster.rows(), id) {
             return None;
         }
-        let fetched = part.fetch(&self.cluster, id).await;
         for node in fetched.damaged {
             if node != self.node {
                 self.catalog.report_damage(id, node).await;
@@ -509,6 +530,17 @@ mod tests {
             archive: None,
             answers: None,
             client: None,
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_copy_rate_is_the_same_over_a_wan() {
+        for round_trip in [0, 40, 150].map(std::time::Duration::from_millis) {
+            let began = tokio::time::Instant::now();
+            let fetches = (0..limits::RECORDING_COPY_WINDOW)
+                .map(|_| async move { tokio::time::sleep(round_trip).await });
+            assert_eq!(paced(fetches.collect()).await.len(), 8);
+            assert_eq!(began.elapsed().as_millis(), 200);
         }
     }
 
