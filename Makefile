@@ -148,14 +148,15 @@ else
 	    $(RUN) $(TESTS) --release --workspace --test exchange --no-capture --ignored-by 'make upgrade'
 endif
 
-# Runs the benchmarks and writes docs/reference/benchmarks.md. ONLY prints one of them instead: compare,
-# centre, chat, bots, gap, takeover, queue, console, jobs, clients, leads, pacing, media, audio, idle or import. FROM=COMMIT adds that build to compare and idle.
+# Measures the sections that this build still lacks, or those in ONLY. Once all are stored, it writes the benchmarks page,
+# the README's figures and the capacity table. FROM is the baseline. See docs/internals/benchmarking.md.
+bench: FROM ?= e448b38f
 bench:
 	@packaging/setup.sh bench
 	@$(if $(filter audio,$(or $(ONLY),audio)),packaging/setup.sh pesq >/dev/null)
 	from=$(if $(FROM),$$(packaging/programs-of.sh "$(FROM)" "$(OUT)")) && \
-	$(if $(filter-out media audio,$(or $(ONLY),all)),$(BUILD) &&) \
-	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \
+	$(BUILD) && \
+	FROM="$(FROM)" STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \
 	    $(RUN) cargo bench --locked -p strowger-tests -p strowger-media --bench figures \
 	    $(if $(ONLY),-- $(ONLY))
 

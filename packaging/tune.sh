@@ -27,7 +27,7 @@ compile() {
 }
 
 sources=(Cargo.toml Cargo.lock rust-toolchain.toml node actors cluster admin-tui docs packaging)
-if [ -e "$tuned" ] && [ -z "$(find "${sources[@]}" -type f -newer "$tuned" ! -name benchmarks.md -print -quit)" ]; then
+if [ -e "$tuned" ] && [ -z "$(find "${sources[@]}" -type f -newer "$tuned" ! -name benchmarks.md ! -name capacity.md -print -quit)" ]; then
     exit 0
 fi
 merger=$(packaging/setup.sh tuning)

@@ -1,12 +1,23 @@
 //! The rules of `make bench`: which results may be published, and the documents derived from them.
 
+mod capacity;
+pub mod conditions;
+pub mod documents;
 mod figure;
 mod guard;
+pub mod store;
+#[cfg(test)]
+mod tests;
 
 pub use figure::{Figure, Notes, record, recorded};
-pub use guard::{EFFECT_ROUNDS, Guarded, Load, effect, maximum, median, percentile, ratio};
+pub use guard::{
+    EFFECT_ROUNDS, Guarded, Load, effect, maximum, median, median_percentile, p99_effect,
+    percentile, ratio,
+};
 
 use std::path::PathBuf;
+
+use sha2::{Digest, Sha256};
 
 /// The name and the binaries' directory of the baseline build, if there is one.
 pub fn baseline() -> Option<(String, PathBuf)> {
@@ -33,7 +44,16 @@ pub fn size<T: std::str::FromStr>(name: &str, default: T) -> T {
     })
 }
 
+/// The [`setting`] `SCALE`, which multiplies the size of most workloads.
+pub fn scale_factor() -> f64 {
+    size("SCALE", 1.0)
+}
+
 /// Lets the running section finish, but keeps it off the page.
 pub fn withhold(reason: impl Into<String>) {
     figure::notes().objections.insert(reason.into());
+}
+
+fn checksum(bytes: impl AsRef<[u8]>) -> String {
+    hex::encode(&Sha256::digest(bytes)[..8])
 }

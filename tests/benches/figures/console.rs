@@ -6,20 +6,17 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use strowger_tests::agent_calls::quantile;
+use strowger_tests::bench::{EFFECT_ROUNDS, effect, median, percentile, scale_factor, size};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
 use strowger_tests::sipp::{Running, Sipp};
 use strowger_tests::terminal::Terminal;
 
 use crate::CALL_RATE;
-use crate::compare::asked;
 
-const AGENTS_PER_QUEUE: u32 = 10;
+pub const AGENTS_PER_QUEUE: u32 = 10;
 const TALK: Duration = Duration::from_secs(10);
 const TIMEOUT: Duration = Duration::from_secs(60);
-const CPU_PERCENT_MAX: f64 = 20.0;
-const KEY_MS_MAX: f64 = 50.0;
 
 /// A key, and a text that it brings onto the screen.
 type Step = (&'static str, &'static str);
@@ -42,11 +39,11 @@ const KEYS: [Step; 6] = [
 
 /// Measures and writes the table. `SCALE` shrinks the site, the call rate and the duration.
 pub fn measure(text: &mut String) {
-    let scaled = |full: u32| (f64::from(full) * asked("SCALE", 1.0)).ceil() as u32;
+    let scaled = |full: u32| (f64::from(full) * scale_factor()).ceil() as u32;
     let (queues, rate, rounds) = (
         scaled(30) * 10,
         scaled(CALL_RATE),
-        asked("ROUNDS", 3.0) as u32,
+        size("ROUNDS", EFFECT_ROUNDS),
     );
     let window = Duration::from_secs(scaled(30).max(5).into());
     let cluster = Cluster::start_with("large.toml", |folder| {
@@ -62,15 +59,16 @@ pub fn measure(text: &mut String) {
     };
     let keys = key_latencies(&groups[0][0], scaled(1_200));
     set_session_niceness(-10);
-    let (mut baselines, mut added) = (vec![cpu_per_call()], [Vec::new(), Vec::new()]);
+    let mut before = cpu_per_call();
+    let mut windows: [(Vec<f64>, Vec<f64>); 2] = Default::default();
     for _ in 0..rounds {
-        for (group, added) in groups.iter().zip(&mut added) {
+        for (group, (with, without)) in groups.iter().zip(&mut windows) {
             let consoles: Vec<Terminal> = group
                 .iter()
                 .zip(VIEWS)
                 .map(|(command, view)| open(command, view))
                 .collect();
-            let with = cpu_per_call();
+            with.push(cpu_per_call());
             for console in consoles {
                 assert!(
                     console
@@ -80,9 +78,9 @@ pub fn measure(text: &mut String) {
                     console.text()
                 );
             }
-            let (before, after) = (baselines[baselines.len() - 1], cpu_per_call());
-            baselines.push(after);
-            added.push(100.0 * (with / f64::midpoint(before, after) - 1.0));
+            let after = cpu_per_call();
+            without.push(f64::midpoint(before, after));
+            before = after;
         }
     }
     set_session_niceness(0);
@@ -91,37 +89,37 @@ pub fn measure(text: &mut String) {
         text,
         "## Supervisor consoles\n\n{} agents, each in two of {queues} queues, answer {rate} calls/s of {} s without RTP. Ten \
          consoles at 160×45 start on one node: four show the overview, three agents, two calls and one queues. Each CPU figure \
-         is the median of {rounds} windows of {} s, compared with the windows without consoles before and after \
-         ({:.2} ms per call). Latency is measured on one console's pseudo-terminal, over {} keys that switch views or \
-         jump through all agents (p50 {:.1} ms). The slowest window completed {slowest:.0} calls/s, and {failed} calls \
-         failed.\n\n| Measure | Result | Target | Met |\n|---|---|---|---|",
+         is the median of {rounds} windows of {} s, compared with the windows without consoles before and after. The \
+         slowest window completed {slowest:.0} calls/s, and {failed} calls failed. If the consoles saturate the machine, \
+         they poll less often, so their cost is approximate.\n\n\
+         | Consoles | Node CPU per call without them, ms | With them | Ratio |\n|---|---|---|---|",
         queues * AGENTS_PER_QUEUE,
         TALK.as_secs(),
         window.as_secs(),
-        quantile(&baselines, 0.5),
-        keys.len(),
-        quantile(&keys, 0.5),
     );
-    for (measure, result, target) in [
-        (
-            "Node CPU added by ten unscoped consoles, %",
-            quantile(&added[0], 0.5),
-            CPU_PERCENT_MAX,
-        ),
-        (
-            "The same, each scoped to another tenth of the queues, %",
-            quantile(&added[1], 0.5),
-            CPU_PERCENT_MAX,
-        ),
-        ("Key to redraw p99, ms", quantile(&keys, 0.99), KEY_MS_MAX),
-    ] {
-        let met = if result <= target { "yes" } else { "**no**" };
-        let _ = writeln!(text, "| {measure} | {result:.1} | {target} | {met} |");
+    for (name, (with, without)) in ["unscoped", "each scoped to a tenth of the queues"]
+        .iter()
+        .zip(&windows)
+    {
+        let _ = writeln!(
+            text,
+            "| {name} | {:.2} | {:.2} | {} |",
+            median(without),
+            median(with),
+            effect(with, without)
+        );
     }
-    text.push('\n');
+    let _ = writeln!(
+        text,
+        "\nKey-to-redraw latency on one console's pseudo-terminal, over {} keys that switch views or jump through all \
+         agents, in ms: p50 {:.1}, p99 {:.1}.\n",
+        keys.len(),
+        percentile(&keys, 50),
+        percentile(&keys, 99)
+    );
 }
 
-fn site(queues: u32) -> String {
+pub fn site(queues: u32) -> String {
     let (common, _) = include_str!("../../sites/queue_figures.toml")
         .split_once("[[number]]")
         .expect("a number");

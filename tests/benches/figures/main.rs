@@ -1,10 +1,11 @@
-//! Runs the benchmarks and writes `docs/reference/benchmarks.md`.
+//! Runs the benchmarks behind `docs/reference/benchmarks.md`; see `docs/internals/benchmarking.md`.
 //!
 //! Servers are measured from outside, by the kernel's accounting of their processes.
 
 mod ami;
 mod backup;
 mod bots;
+mod capacity;
 mod centre;
 mod chat;
 mod clients;
@@ -18,111 +19,82 @@ mod leads;
 mod pacing;
 mod queue;
 mod rehearse;
+mod runner;
 mod sites;
 mod takeover;
 
 use std::fmt::Write as _;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, ExitCode};
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use strowger_tests::bench::{setting, variable};
 use strowger_tests::programs::{repository, run};
 use strowger_tests::sipp::Counts;
 
-const DOCUMENT: &str = "docs/reference/benchmarks.md";
 const REGISTRATIONS: u32 = 2_000;
 /// Calls per second at steady load.
 const CALL_RATE: u32 = 50;
 
-/// A name for `ONLY`, and the function that appends its section.
-type Part = (&'static str, fn(&mut String));
+/// A name for `ONLY`, the expected minutes on two cores, and the function that appends its section.
+type Part = (&'static str, u64, fn(&mut String));
 
-const PARTS: [Part; 20] = [
-    ("compare", compare::measure),
-    ("centre", centre::measure),
-    ("chat", chat::measure),
-    ("bots", bots::measure),
-    ("gap", gap::measure),
-    ("sites", sites::measure),
-    ("takeover", takeover::measure),
-    ("queue", queue::measure),
-    ("console", console::measure),
-    ("ami", ami::measure),
-    ("backup", backup::measure),
-    ("jobs", jobs::measure),
-    ("clients", clients::measure),
-    ("leads", leads::measure),
-    ("pacing", pacing::measure),
-    ("rehearse", rehearse::measure),
-    ("media", media),
-    ("audio", audio),
-    ("idle", idle::measure),
-    ("import", import::measure),
+const PARTS: &[Part] = &[
+    ("compare", 30, compare::measure),
+    ("centre", 22, centre::measure),
+    ("capacity", 4, capacity::measure),
+    ("chat", 11, chat::measure),
+    ("bots", 1, bots::measure),
+    ("gap", 18, gap::measure),
+    ("sites", 6, sites::measure),
+    ("takeover", 2, takeover::measure),
+    ("queue", 2, queue::measure),
+    ("console", 13, console::measure),
+    ("ami", 2, ami::measure),
+    ("backup", 3, backup::measure),
+    ("jobs", 5, jobs::measure),
+    ("clients", 5, clients::measure),
+    ("leads", 8, leads::measure),
+    ("pacing", 3, pacing::measure),
+    ("rehearse", 3, rehearse::measure),
+    ("media", 5, media),
+    ("audio", 4, audio),
+    ("idle", 5, idle::measure),
+    ("import", 2, import::measure),
 ];
 
-fn main() {
-    // `cargo test --benches` only tests whether this program starts.
-    if !std::env::args().any(|argument| argument == "--bench") {
-        return;
-    }
+fn main() -> ExitCode {
     let (_, files) = getrlimit(Resource::RLIMIT_NOFILE).expect("a valid resource");
     setrlimit(Resource::RLIMIT_NOFILE, files, files).expect("the hard limit is allowed");
-    let names = PARTS.map(|(name, _)| name);
-    let only = std::env::args().skip(1);
-    let only: Vec<String> = only.filter(|name| !name.starts_with('-')).collect();
-    for name in &only {
-        assert!(
-            names.contains(&name.as_str()),
-            "unknown benchmark {name}: choose from {names:?}"
-        );
-    }
-    let mut text = "# Benchmarks\n\n`make bench` writes this page. Nodes and load generators share one machine, and \
-        Strowger's figures are the sum over three nodes, including replication, fsync and mutual TLS. Virtual \
-        machines vary by about 25 % between runs, so compare within a table. For sizing, see \
-        [capacity planning](../operators/capacity.md).\n\n"
-        .to_owned();
-    machine(&mut text);
-    print!("{text}");
-    for (name, measure) in PARTS {
-        if !only.is_empty() && !only.iter().any(|chosen| chosen == name) {
-            continue;
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let mut arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    let outcome = match arguments[..] {
+        ["--section", name, result] => runner::measure(name, Path::new(result)),
+        _ if arguments.contains(&"--bench") => {
+            arguments.retain(|name| !name.starts_with('-'));
+            runner::run(&arguments)
         }
-        // A benchmark moves its thread into another network namespace.
-        let section = std::thread::spawn(move || {
-            let mut section = String::new();
-            measure(&mut section);
-            section.replacen("\n\n", &format!("\n\n`make bench ONLY={name}`\n\n"), 1)
-        });
-        let section = section.join().expect("the benchmark completes");
-        print!("{section}");
-        text.push_str(&section);
+        // `cargo test --benches` only tests whether this program starts.
+        _ => Ok(()),
+    };
+    if let Err(error) = outcome {
+        eprintln!("bench: {error}");
+        return ExitCode::FAILURE;
     }
-    // The page holds one complete run of one commit.
-    let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
-    if only.is_empty()
-        && ![
-            "SCALE",
-            "ROUNDS",
-            "LEADS_SMALL",
-            "LEADS_LARGE",
-            "DIALS",
-            "FROM",
-        ]
-        .into_iter()
-        .any(is_set)
-    {
-        let text = format!("{}\n", text.trim_end());
-        std::fs::write(repository().join(DOCUMENT), text).expect("the repository is writable");
-        println!("written to {DOCUMENT}");
-    }
+    ExitCode::SUCCESS
 }
 
 /// Runs the media engine's own benchmark, which prints Markdown.
 fn media(text: &mut String) {
-    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    // The child process reads these overrides.
+    for name in ["WORK", "SCALE"] {
+        setting(name);
+    }
+    let mut cargo = Command::new(variable("CARGO").unwrap_or_else(|| "cargo".into()));
     let arguments = "bench --locked -p strowger-tests -p strowger-media --bench calls";
     let (code, out, err) = run(cargo.current_dir(repository()).args(arguments.split(' ')));
-    assert_eq!(code, 0, "cargo {arguments}:\n{err}");
+    eprint!("{err}");
+    assert_eq!(code, 0, "cargo {arguments} failed");
     let _ = writeln!(text, "## Media processing\n\n{}\n", out.trim());
 }
 
@@ -132,39 +104,6 @@ fn audio(text: &mut String) {
     ));
     assert_eq!(code, 0, "the audio benchmark failed:\n{out}\n{err}");
     let _ = writeln!(text, "## Audio quality\n\n{}\n", out.trim());
-}
-
-fn machine(text: &mut String) {
-    let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
-    let model = read("/proc/cpuinfo")
-        .lines()
-        .find_map(|line| {
-            line.strip_prefix("model name")?
-                .split(": ")
-                .nth(1)
-                .map(str::to_owned)
-        })
-        .unwrap_or_default();
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let load = read("/proc/loadavg")
-        .split(' ')
-        .next()
-        .unwrap_or_default()
-        .to_owned();
-    let (_, commit, _) = run(Command::new("git")
-        .args(["rev-parse", "--short", "HEAD"])
-        .current_dir(repository()));
-    let (_, version, _) = run(Command::new("rustc").arg("--version"));
-    let tuned = match std::env::var_os("TUNED") {
-        Some(set) if !set.is_empty() => " tuned as in the package",
-        _ => "",
-    };
-    let _ = writeln!(
-        text,
-        "Commit {}{tuned}, {}, {cores} cores of {model}, load {load} at the start.\n",
-        commit.trim(),
-        version.trim()
-    );
 }
 
 /// Extension `n` of the file written for the site.

@@ -40,10 +40,10 @@ pub enum Figure {
     ScaleCpuMs,
     /// `scale`: memory with the large site.
     ScaleMemoryMib,
-    /// `storage`: disk per queued call on one node, without its recording.
+    /// `capacity`: disk per queued call on one node, without its recording.
     CallDiskBytes,
-    /// `storage`: disk per second of one copy of a recording.
-    RecordingBytesPerSecond,
+    /// `capacity`: CPU per queued call on the busiest Raft thread of any node.
+    CallRaftMs,
 }
 
 /// What a section reports besides its Markdown.

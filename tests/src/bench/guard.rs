@@ -139,3 +139,21 @@ pub fn effect(with: &[f64], without: &[f64]) -> String {
     }
     format!("{:.2} ({low:.2}–{high:.2})", median(with) / median(without))
 }
+
+/// The median of each round's percentile, unless one of them is refused.
+pub fn median_percentile(rounds: &[Vec<f64>], percent: usize) -> Guarded {
+    percentiles(rounds, percent).map_or_else(|refused| refused, |values| median(&values).into())
+}
+
+/// The [`effect`] on each round's p99.
+pub fn p99_effect(with: &[Vec<f64>], without: &[Vec<f64>]) -> String {
+    match (percentiles(with, 99), percentiles(without, 99)) {
+        (Ok(with), Ok(without)) => effect(&with, &without),
+        (Err(refused), _) | (_, Err(refused)) => refused.to_string(),
+    }
+}
+
+fn percentiles(rounds: &[Vec<f64>], percent: usize) -> Result<Vec<f64>, Guarded> {
+    let results = rounds.iter().map(|samples| percentile(samples, percent));
+    results.map(|result| result.value().ok_or(result)).collect()
+}

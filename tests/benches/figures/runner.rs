@@ -1,0 +1,172 @@
+//! Runs each section in its own process, stores its result, and publishes once all are stored.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use strowger_tests::bench::conditions::{Build, IDLE_PERCENT, wait_until_idle};
+use strowger_tests::bench::documents::{GENERATED, publish};
+use strowger_tests::bench::store::{Section, Store};
+use strowger_tests::bench::{recorded, variable};
+use strowger_tests::programs::repository;
+
+use crate::{PARTS, Part};
+
+const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
+/// Added to three times a section's expected duration, for downloads and compilation.
+const TIMEOUT_MARGIN_MINUTES: u64 = 20;
+
+/// Measures the sections in `only`, or all that are missing. Only the former also run if they cannot be published.
+pub fn run(only: &[&str]) -> Result<(), String> {
+    let names: Vec<&str> = PARTS.iter().map(|part| part.0).collect();
+    let (build, is_full) = (Build::inspect(repository()), only.is_empty());
+    if !build.objections.is_empty() {
+        let message = format!(
+            "this run cannot be published:\n- {}",
+            build.objections.join("\n- ")
+        );
+        if is_full {
+            return Err(format!("{message}\nUse ONLY=NAME to measure anyway."));
+        }
+        eprintln!("bench: {message}");
+    }
+    let target =
+        repository().join(variable("CARGO_TARGET_DIR").unwrap_or_else(|| "target".to_owned()));
+    let store = Store::new(&target.join("bench"), &build);
+    let chosen = if is_full {
+        store.missing(&names)
+    } else {
+        only.to_vec()
+    };
+    let parts = chosen
+        .into_iter()
+        .map(find)
+        .collect::<Result<Vec<_>, _>>()?;
+    let minutes: u64 = parts.iter().map(|part| part.1).sum();
+    eprintln!(
+        "bench: {}, {} of {} sections, about {minutes} min",
+        build.key,
+        parts.len(),
+        names.len()
+    );
+    let mut failures = Vec::new();
+    for part in parts {
+        let (name, began) = (part.0, Instant::now());
+        let outcome = match attempt(part, &build, is_full) {
+            Ok(_) if !build.objections.is_empty() => Ok("not stored".to_owned()),
+            Ok(section) => match store.insert(section, &Build::inspect(repository())) {
+                Ok(()) => Ok("stored".to_owned()),
+                Err(reason) if is_full => Err(reason),
+                Err(reason) => Ok(format!("not stored: {reason}")),
+            },
+            Err(reason) => Err(reason),
+        };
+        let (Ok(status) | Err(status)) = &outcome;
+        eprintln!(
+            "bench: {name}, after {} s: {status}",
+            began.elapsed().as_secs()
+        );
+        failures.extend(outcome.err().map(|reason| format!("\n- {name}: {reason}")));
+    }
+    if !failures.is_empty() {
+        return Err(format!(
+            "nothing was published; `make bench` resumes with the missing sections{}",
+            failures.concat()
+        ));
+    }
+    if build.objections.is_empty() {
+        if let Some(sections) = store.complete(&names) {
+            publish(repository(), &build, &sections)?;
+            eprintln!(
+                "bench: wrote {} from the stored sections",
+                GENERATED.join(", ")
+            );
+        } else {
+            eprintln!(
+                "bench: still to measure: {}",
+                store.missing(&names).join(" ")
+            );
+        }
+    }
+    Ok(())
+}
+
+fn find(name: &str) -> Result<Part, String> {
+    PARTS
+        .iter()
+        .copied()
+        .find(|part| part.0 == name)
+        .ok_or_else(|| {
+            let names: Vec<&str> = PARTS.iter().map(|part| part.0).collect();
+            format!("unknown section {name}: choose from {}", names.join(" "))
+        })
+}
+
+fn attempt(part: Part, build: &Build, needs_idle: bool) -> Result<Section, String> {
+    if !build.objections.is_empty() {
+        return spawn(part);
+    }
+    eprintln!("bench: {}: waiting for an idle machine", part.0);
+    let background_percent = wait_until_idle(IDLE_TIMEOUT);
+    if needs_idle && background_percent > IDLE_PERCENT {
+        return Err(format!(
+            "skipped, because other work takes {background_percent:.0} % of a core (limit {IDLE_PERCENT} %)"
+        ));
+    }
+    Ok(Section {
+        background_percent,
+        ..spawn(part)?
+    })
+}
+
+/// A process per section, so that its threads, memory and CPU affinity cannot affect the next one.
+fn spawn((name, minutes, _): Part) -> Result<Section, String> {
+    eprintln!("bench: {name}: measuring, about {minutes} min");
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let [result, skipped] = ["result", "skipped"].map(|file| directory.path().join(file));
+    fs::write(&skipped, "").expect("a temporary directory");
+    let timeout = 3 * minutes + TIMEOUT_MARGIN_MINUTES;
+    let status = Command::new("setpriv")
+        .args([
+            "--pdeathsig=TERM",
+            "timeout",
+            "--foreground",
+            &format!("{timeout}m"),
+        ])
+        .arg(std::env::current_exe().expect("a running program has a path"))
+        .args(["--section", name])
+        .arg(&result)
+        .env("STROWGER_SKIPPED", &skipped)
+        .status()
+        .map_err(|error| format!("cannot start setpriv: {error}"))?;
+    let mut section = Section::read(&result).ok_or_else(|| match status.code() {
+        Some(124) => format!("timed out after {timeout} min"),
+        _ => format!("failed ({status})"),
+    })?;
+    let skipped = fs::read_to_string(skipped).expect("a temporary directory");
+    eprint!("{skipped}");
+    section
+        .notes
+        .objections
+        .extend(skipped.lines().map(str::to_owned));
+    Ok(section)
+}
+
+/// The child process: prints the section, even a partial one, and writes a complete one to `result`.
+pub fn measure(name: &str, result: &Path) -> Result<(), String> {
+    let (_, _, measure) = find(name)?;
+    let mut text = String::new();
+    // A benchmark moves its thread into another network namespace.
+    let outcome = std::thread::scope(|scope| scope.spawn(|| measure(&mut text)).join());
+    print!("{text}");
+    outcome.map_err(|_| format!("{name} panicked"))?;
+    Section {
+        name: name.to_owned(),
+        text,
+        notes: recorded(),
+        ..Section::default()
+    }
+    .write(result);
+    Ok(())
+}

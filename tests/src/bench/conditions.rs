@@ -1,0 +1,198 @@
+//! The conditions for a publishable measurement: a clean commit, its release build, a baseline and an idle machine.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use super::documents::GENERATED;
+use super::{baseline, checksum, variable};
+use crate::programs::{self, run};
+use crate::usage::machine_cpu_ms;
+
+/// The most background CPU of an idle machine, in percent of one core.
+pub const IDLE_PERCENT: f64 = 10.0;
+pub(super) const IDLE_WINDOW: Duration = Duration::from_secs(5);
+const BINARIES: [&str; 2] = ["strowgerd", "strowger"];
+/// Prefixes of variables that change the build, the nodes or the media benchmark.
+const OVERRIDES: [&str; 7] = [
+    "CARGO_PROFILE_RELEASE_",
+    "CARGO_PROFILE_BENCH_",
+    "RUSTC_WORKSPACE_WRAPPER",
+    "STROWGER_COMMIT",
+    "STROWGER_BENCH_",
+    "STROWGER__",
+    "LD_PRELOAD",
+];
+
+/// What a run measures, and on which machine.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Build {
+    /// The commit, and a checksum of the binaries, the baseline's binaries and the hardware.
+    pub key: String,
+    /// The commit, compiler and baseline, as published.
+    pub description: String,
+    /// The CPU and memory, as published.
+    pub hardware: String,
+    /// Why its results must not be published.
+    pub objections: Vec<String>,
+}
+
+impl Build {
+    /// Inspects the checkout, the binaries under test and the environment.
+    pub fn inspect(root: &Path) -> Self {
+        let commit = resolve(root, "HEAD").unwrap_or_else(|| "unknown".to_owned());
+        let mut objections = Vec::from_iter(uncommitted(root));
+        objections.extend(not_a_release_build(root, &commit));
+        let mut directories = vec![programs::folder()];
+        let mut from = "none".to_owned();
+        if let Some((name, directory)) = baseline() {
+            // packaging/programs-of.sh names the directory after the commit.
+            match resolve(root, &name).filter(|commit| directory.ends_with(commit)) {
+                Some(commit) => from = commit,
+                None => objections.push(format!("the baseline was not built from FROM={name}")),
+            }
+            directories.push(directory);
+        } else {
+            objections.push("there is no baseline: set FROM=COMMIT".to_owned());
+        }
+        let hardware = hardware();
+        let (_, compiler, _) = run(Command::new("rustc").arg("--version"));
+        let tuned = variable("TUNED").map_or("", |_| " with PGO, unlike the baseline");
+        Self {
+            key: key(&commit, &directories, &hardware),
+            description: format!(
+                "commit {commit:.8} (release build{tuned}), baseline {from:.8}, {}",
+                compiler.trim()
+            ),
+            hardware,
+            objections,
+        }
+    }
+}
+
+pub(super) fn key(commit: &str, directories: &[PathBuf], hardware: &str) -> String {
+    let mut identity = hardware.to_owned();
+    for directory in directories {
+        for name in BINARIES {
+            let binary = fs::read(programs::path_in(directory, name)).expect("a readable binary");
+            identity.push_str(&checksum(binary));
+        }
+    }
+    format!("{commit:.12}-{}", checksum(identity))
+}
+
+fn resolve(root: &Path, revision: &str) -> Option<String> {
+    let arguments = ["rev-parse", "--verify", &format!("{revision}^{{commit}}")];
+    let (code, commit, _) = run(Command::new("git").args(arguments).current_dir(root));
+    (code == 0).then(|| commit.trim().to_owned())
+}
+
+/// Ignores the generated documents, so that a section can be repeated after they were written.
+pub(super) fn uncommitted(root: &Path) -> Option<String> {
+    let (code, changes, error) = run(Command::new("git")
+        .args([
+            "status",
+            "--porcelain",
+            "--untracked-files=normal",
+            "--",
+            ".",
+        ])
+        .args(GENERATED.map(|path| format!(":!{path}")))
+        .current_dir(root));
+    if code != 0 {
+        return Some(format!("git status failed: {}", error.trim()));
+    }
+    let first = changes.lines().next()?.trim();
+    Some(format!("the checkout has uncommitted changes ({first})"))
+}
+
+fn not_a_release_build(root: &Path, commit: &str) -> Vec<String> {
+    let mut objections = Vec::new();
+    if cfg!(debug_assertions) || !programs::folder().ends_with("release") {
+        objections.push("the binaries and the harness must be release builds".to_owned());
+    }
+    for name in BINARIES {
+        let (_, version, _) = run(Command::new(programs::path(name)).arg("--version"));
+        if !version.contains(&format!("+{commit:.8}")) {
+            objections.push(format!("{} was not built from {commit:.8}", version.trim()));
+        }
+    }
+    for (name, value) in std::env::vars_os() {
+        if !value.is_empty() && is_override(&name.to_string_lossy()) {
+            objections.push(format!("{} is set", name.display()));
+        }
+    }
+    let directories = root.ancestors().map(|directory| directory.join(".cargo"));
+    for directory in directories.chain(variable("CARGO_HOME").map(PathBuf::from)) {
+        let path = directory.join("config.toml");
+        let text = fs::read_to_string(&path).unwrap_or_default();
+        if ["profile.release", "profile.bench", "rustflags"]
+            .iter()
+            .any(|key| text.contains(key))
+        {
+            objections.push(format!("{} changes the release build", path.display()));
+        }
+    }
+    objections
+}
+
+pub(super) fn is_override(name: &str) -> bool {
+    OVERRIDES.iter().any(|prefix| name.starts_with(prefix))
+        || name.ends_with("RUSTFLAGS")
+        || name.ends_with("MALLOC_CONF")
+}
+
+fn hardware() -> String {
+    let field = |path: &str, name: &str| {
+        let text = fs::read_to_string(path).ok()?;
+        let (_, value) = text
+            .lines()
+            .find(|line| line.starts_with(name))?
+            .split_once(':')?;
+        Some(value.trim().trim_end_matches(" kB").to_owned())
+    };
+    let model =
+        field("/proc/cpuinfo", "model name").unwrap_or_else(|| std::env::consts::ARCH.to_owned());
+    let kib = field("/proc/meminfo", "MemTotal").and_then(|kib| kib.parse::<f64>().ok());
+    let gib = kib.expect("Linux reports it") / 1_048_576.0;
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    format!("{cores} cores of {model} with {gib:.0} GiB")
+}
+
+/// Waits until the machine is idle or the timeout passes. Returns the last reading, in percent of one core.
+pub fn wait_until_idle(timeout: Duration) -> f64 {
+    // Writeback from a build or the previous section would delay the Raft log.
+    nix::unistd::sync();
+    let deadline = Instant::now() + timeout;
+    loop {
+        let percent = background_percent();
+        if percent <= IDLE_PERCENT || Instant::now() >= deadline {
+            return percent;
+        }
+    }
+}
+
+/// The larger of two readings: process times miss short-lived processes and other containers, and some virtual
+/// machines only sample `/proc/stat`.
+fn background_percent() -> f64 {
+    let read = || {
+        [
+            machine_cpu_ms(),
+            busy_ms(&fs::read_to_string("/proc/stat").expect("Linux has it")),
+        ]
+    };
+    let before = read();
+    std::thread::sleep(IDLE_WINDOW);
+    let after = read();
+    (after[0] - before[0]).max(after[1] - before[1]) / IDLE_WINDOW.as_secs_f64() / 10.0
+}
+
+/// All but idle time, so including I/O wait and steal. Guest time is already part of user time.
+pub(super) fn busy_ms(stat: &str) -> f64 {
+    const IDLE_COLUMN: usize = 3;
+    let columns = stat.split_whitespace().skip(1).take(8).enumerate();
+    let busy = columns.filter(|(column, _)| *column != IDLE_COLUMN);
+    busy.map(|(_, ticks)| ticks.parse::<f64>().expect("a number") * 10.0)
+        .sum()
+}

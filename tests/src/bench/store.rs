@@ -1,0 +1,129 @@
+//! The finished sections of one build, from which an interrupted run resumes.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, from_value, json};
+
+use super::Notes;
+use super::conditions::{Build, IDLE_PERCENT};
+
+/// The result of one benchmark.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Section {
+    /// Its name for `ONLY`.
+    pub name: String,
+    /// Markdown, beginning with its heading.
+    pub text: String,
+    /// Its figures and objections.
+    pub notes: Notes,
+    /// The machine's CPU load before it started, in percent of one core.
+    pub background_percent: f64,
+    /// How many results of the same build it replaced. The page discloses this.
+    pub replaced: u64,
+}
+
+impl Section {
+    /// `None` if the file is missing or incomplete.
+    pub fn read(path: &Path) -> Option<Self> {
+        let mut json: Value = serde_json::from_slice(&fs::read(path).ok()?).ok()?;
+        let mut field = |name: &str| json.get_mut(name).map(Value::take);
+        Some(Self {
+            name: from_value(field("name")?).ok()?,
+            text: from_value(field("text")?).ok()?,
+            notes: Notes {
+                figures: from_value(field("figures")?).ok()?,
+                objections: from_value(field("objections")?).ok()?,
+            },
+            background_percent: field("background_percent")?.as_f64()?,
+            replaced: field("replaced")?.as_u64()?,
+        })
+    }
+
+    /// Replaces the file atomically.
+    pub fn write(&self, path: &Path) {
+        let json = json!({
+            "name": self.name,
+            "text": self.text,
+            "figures": self.notes.figures,
+            "objections": self.notes.objections,
+            "background_percent": self.background_percent,
+            "replaced": self.replaced,
+        });
+        let partial = path.with_extension("part");
+        fs::write(&partial, format!("{json:#}\n"))
+            .and_then(|()| fs::rename(partial, path))
+            .unwrap_or_else(|error| panic!("cannot write {}: {error}", path.display()));
+    }
+}
+
+/// Holds only publishable sections.
+pub struct Store<'b> {
+    directory: PathBuf,
+    build: &'b Build,
+}
+
+impl<'b> Store<'b> {
+    /// The store of this build, in a subdirectory of `parent`.
+    pub fn new(parent: &Path, build: &'b Build) -> Self {
+        let directory = parent.join(&build.key);
+        Self { directory, build }
+    }
+
+    /// The sections that have yet to be measured.
+    pub fn missing<'n>(&self, names: &[&'n str]) -> Vec<&'n str> {
+        let names = names.iter().copied();
+        names.filter(|name| self.get(name).is_none()).collect()
+    }
+
+    /// The sections in this order, unless one is missing.
+    pub fn complete(&self, names: &[&str]) -> Option<Vec<Section>> {
+        names.iter().map(|name| self.get(name)).collect()
+    }
+
+    /// Stores a section. `after` is the build as inspected after the measurement.
+    ///
+    /// # Errors
+    /// Why the section must not be published. An earlier result is kept.
+    pub fn insert(&self, mut section: Section, after: &Build) -> Result<(), String> {
+        let mut objections = section.notes.objections.clone();
+        objections.extend(
+            self.build
+                .objections
+                .iter()
+                .chain(&after.objections)
+                .cloned(),
+        );
+        if after.key != self.build.key {
+            objections.insert("the commit or the binaries changed during the run".to_owned());
+        }
+        if section.background_percent > IDLE_PERCENT {
+            objections.insert(format!(
+                "the machine was not idle ({:.0} % of a core)",
+                section.background_percent
+            ));
+        }
+        if section
+            .text
+            .split(|c: char| !c.is_alphabetic())
+            .any(|word| matches!(word, "NaN" | "inf"))
+        {
+            objections.insert("a result is not a finite number".to_owned());
+        }
+        if !objections.is_empty() {
+            return Err(Vec::from_iter(objections).join("; "));
+        }
+        section.replaced = self.get(&section.name).map_or(0, |old| old.replaced + 1);
+        fs::create_dir_all(&self.directory).expect("the target directory is writable");
+        section.write(&self.path(&section.name));
+        Ok(())
+    }
+
+    fn get(&self, name: &str) -> Option<Section> {
+        Section::read(&self.path(name))
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.directory.join(format!("{name}.json"))
+    }
+}
