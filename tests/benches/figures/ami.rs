@@ -6,41 +6,42 @@ use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use strowger_tests::bench::{EFFECT_ROUNDS, effect, median, scale_factor};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::sipp::Sipp;
 
-use crate::compare::asked;
 use crate::{CALL_RATE, checked};
 
 const CLIENTS: usize = 50;
-const ROUNDS: u32 = 3;
 
 /// Measures and writes the table.
 pub fn measure(text: &mut String) {
-    let calls = (350.0 * asked("SCALE", 1.0)) as u32;
+    let calls = (350.0 * scale_factor()) as u32;
     let cluster = Cluster::start_in("queue_figures.toml", |_| {
         vec![("STROWGER__LISTEN__AMI".to_owned(), "5038".to_owned())]
     });
     let _agents = Sipp::new("answer", SocketAddr::from(([127, 0, 0, 60], 6060)))
         .pause(Duration::from_millis(200))
-        .calls(calls * 2 * (ROUNDS + 1), 10)
+        .calls(calls * 2 * (EFFECT_ROUNDS as u32 + 1), 10)
         .timeout(Duration::from_secs(300))
         .start();
     // Warm-up.
     round(&cluster, calls / 4 + 1, 0);
-    let (mut without, mut with) = (0.0, 0.0);
-    for _ in 0..ROUNDS {
-        without += round(&cluster, calls, 0) / f64::from(ROUNDS);
-        with += round(&cluster, calls, CLIENTS) / f64::from(ROUNDS);
+    let (mut without, mut with) = (Vec::new(), Vec::new());
+    for _ in 0..EFFECT_ROUNDS {
+        without.push(round(&cluster, calls, 0));
+        with.push(round(&cluster, calls, CLIENTS));
     }
     let _ = writeln!(
         text,
         "## AMI clients\n\nQueue calls of 200 ms arrive at 50 per second. Rounds without clients alternate with \
          rounds in which 50 AMI clients, spread over the three nodes, read every event. \
-         CPU is the sum over the nodes, averaged over three rounds each.\n\n\
-         | CPU per call without clients, ms | With {CLIENTS} clients | Added |\n|---|---|---|\n\
-         | {without:.2} | {with:.2} | {:.0} % |\n",
-        (with / without - 1.0) * 100.0
+         CPU is the median of {EFFECT_ROUNDS} rounds of {calls} calls each.\n\n\
+         | CPU per call without clients, ms | With {CLIENTS} clients | Ratio |\n|---|---|---|\n\
+         | {:.2} | {:.2} | {} |\n",
+        median(&without),
+        median(&with),
+        effect(&with, &without)
     );
 }
 

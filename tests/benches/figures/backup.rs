@@ -5,22 +5,23 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use strowger_tests::bench::{EFFECT_ROUNDS, effect, median, scale_factor};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file};
 use strowger_tests::network::Network;
 use strowger_tests::single::{strowgerd, timed};
 use strowger_tests::sipp::Sipp;
 
-use crate::compare::asked;
 use crate::{CALL_RATE, checked};
 
+const ROUNDS: u32 = EFFECT_ROUNDS as u32;
 const WARM_UP_CALLS: u32 = 250;
-/// More than the default upload interval, so that the last segment is measured too.
+/// More than the default upload interval, so that the last segment is archived too.
 const TAIL: Duration = Duration::from_secs(12);
 
 /// Measures and writes the table.
 pub fn measure(text: &mut String) {
-    let calls = (3_000.0 * asked("SCALE", 1.0)) as u32;
+    let calls = (1_000.0 * scale_factor()) as u32;
     let folder = tempfile::tempdir().expect("a folder");
     let [archive, key, node] = ["archive", "key", "node"].map(|name| folder.path().join(name));
     std::fs::create_dir(&archive).expect("writable");
@@ -38,22 +39,25 @@ pub fn measure(text: &mut String) {
             .arg(key),
     );
     let restored = Daemon::run(&file, 1).api().cdrs().expect("CDRs").len();
-    assert_eq!(restored, (WARM_UP_CALLS + calls) as usize);
+    assert_eq!(restored, (WARM_UP_CALLS + ROUNDS * calls) as usize);
     let _ = writeln!(
         text,
         "## Continuous backup\n\nTwo clusters run side by side, and each answers {CALL_RATE} queue calls of 200 ms per \
-         second. One backs up to a local directory, with the default interval. `strowgerd restore` then replays \
+         second. One backs up to a local directory, with the default interval. CPU is the median of {ROUNDS} rounds of \
+         {calls} calls. `strowgerd restore` then replays \
          all its calls onto a base backup of the empty cluster.\n\n\
          | CPU per call without backup, ms | With backup | Ratio | Archive per call, KB | Restore of {restored} calls, s |\n\
-         |---|---|---|---|---|\n| {without:.2} | {with:.2} | {:.2} | {:.1} | {:.1} |\n",
-        with / without,
+         |---|---|---|---|---|\n| {:.2} | {:.2} | {} | {:.1} | {:.1} |\n",
+        median(&without),
+        median(&with),
+        effect(&with, &without),
         bytes(&archive) as f64 / 1e3 / restored as f64,
         took.as_secs_f64()
     );
 }
 
-/// In ms. The backup key is saved beside the archive.
-fn cpu_per_call(calls: u32, archive: Option<&Path>) -> f64 {
+/// In ms, for each round. The backup key is saved beside the archive.
+fn cpu_per_call(calls: u32, archive: Option<&Path>) -> [f64; EFFECT_ROUNDS] {
     let setting = archive.map(|path| {
         (
             "STROWGER__BACKUP__DIRECTORY".to_owned(),
@@ -61,10 +65,10 @@ fn cpu_per_call(calls: u32, archive: Option<&Path>) -> f64 {
         )
     });
     let cluster = Cluster::start_in("queue_figures.toml", |_| Vec::from_iter(setting));
-    let timeout = Duration::from_secs(u64::from(60 + calls / CALL_RATE));
+    let timeout = Duration::from_secs(u64::from(120 + ROUNDS * calls / CALL_RATE));
     let _agents = Sipp::new("answer", SocketAddr::from(([127, 0, 0, 60], 6060)))
         .pause(Duration::from_millis(200))
-        .calls(2 * (WARM_UP_CALLS + calls), 10)
+        .calls(2 * (WARM_UP_CALLS + ROUNDS * calls), 10)
         .timeout(timeout)
         .start();
     let place = |calls: u32| {
@@ -78,10 +82,12 @@ fn cpu_per_call(calls: u32, archive: Option<&Path>) -> f64 {
         );
     };
     place(WARM_UP_CALLS);
-    let before = cluster.cpu_ms();
-    place(calls);
+    let rounds = std::array::from_fn(|_| {
+        let before = cluster.cpu_ms();
+        place(calls);
+        (cluster.cpu_ms() - before) / f64::from(calls)
+    });
     std::thread::sleep(TAIL);
-    let used = cluster.cpu_ms() - before;
     if let Some(archive) = archive {
         timed(
             strowgerd(&["backup"], &cluster.node_file(1))
@@ -91,7 +97,7 @@ fn cpu_per_call(calls: u32, archive: Option<&Path>) -> f64 {
                 .arg(archive.with_file_name("key")),
         );
     }
-    used / f64::from(calls)
+    rounds
 }
 
 fn bytes(path: &Path) -> u64 {

@@ -6,13 +6,12 @@ use std::sync::LazyLock;
 use std::thread::{sleep, spawn};
 use std::time::{Duration, Instant};
 
-use strowger_tests::agent_calls::quantile;
+use strowger_tests::bench::{percentile, scale_factor};
 use strowger_tests::bot::{Bot, incoming, payload};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::rtp::Light;
 
-use crate::compare::asked;
 use crate::{extension, write_users};
 
 const CALLERS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 82));
@@ -29,15 +28,14 @@ const SITE: &str = "[[bot]]\nname = 'echo'\nurl = 'ws://127.0.0.1:8765'\nfirst_a
 const METHOD: &str = "G.711 calls on one node, for 30 s over `ws`. Callers send continuously; bots send 2 s of every \
     2.5 s, in real time. Each 20 ms frame carries its send time, and counts as lost unless every sample arrives \
     unchanged. Delays include the playout buffer and the load generator's scheduling. A bot that stalls and then sends \
-    a burst delays its own audio, so the last row is the delay added to that of an ideal player, which starts each \
-    frame when it is sent or when the previous one ends.\n\n\
+    a burst delays its own audio.\n\n\
     | Direction | p50, ms | p99, ms | Frames | Lost |\n|---|---|---|---|---|";
 
 static EPOCH: LazyLock<Instant> = LazyLock::new(Instant::now);
 
 /// Measures and writes the section.
 pub fn measure(text: &mut String) {
-    let count = (100.0 * asked("SCALE", 1.0)).ceil() as usize;
+    let count = (100.0 * scale_factor()).ceil() as usize;
     let cluster = Cluster::start_with("figures.toml", |directory| {
         write_users(directory);
         let site = include_str!("../../sites/figures.toml").to_owned() + SITE;
@@ -78,19 +76,18 @@ pub fn measure(text: &mut String) {
         .into_iter()
         .flat_map(|bot| bot.join().expect("no panic"))
         .collect();
-    let (total, added): (Vec<f64>, Vec<f64>) = callers
+    let outbound: Vec<f64> = callers
         .into_iter()
         .flat_map(|caller| caller.join().expect("no panic"))
-        .unzip();
+        .collect();
     for (name, ms, per_turn) in [
         ("Caller to bot", inbound, TURN),
-        ("Bot to caller", total, REPLY),
-        ("Bot to caller, added", added, REPLY),
+        ("Bot to caller", outbound, REPLY),
     ] {
         let (sent, p50, p99) = (
             count * TURNS * per_turn,
-            quantile(&ms, 0.5),
-            quantile(&ms, 0.99),
+            percentile(&ms, 50),
+            percentile(&ms, 99),
         );
         let _ = writeln!(
             text,
@@ -140,19 +137,14 @@ fn talk(sockets: &[UdpSocket]) {
     }
 }
 
-/// The total and the added delay of each frame.
-fn listen(socket: &UdpSocket) -> Vec<(f64, f64)> {
+/// The delay of each frame.
+fn listen(socket: &UdpSocket) -> Vec<f64> {
     socket
         .set_read_timeout(Some(Duration::from_secs(3)))
         .expect("a socket");
     let (mut packet, mut delays) = ([0; 1_500], Vec::new());
-    let mut ideal_ms = 0.0;
     while let Ok(length) = socket.recv(&mut packet) {
-        if let Some(ms) = age_ms(&packet[12..length]) {
-            let now_ms = EPOCH.elapsed().as_secs_f64() * 1e3;
-            ideal_ms = (now_ms - ms).max(ideal_ms + 20.0);
-            delays.push((ms, now_ms - ideal_ms));
-        }
+        delays.extend(age_ms(&packet[12..length]));
     }
     delays
 }

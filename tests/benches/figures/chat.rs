@@ -10,8 +10,8 @@ use std::thread::{scope, sleep};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use serde_json::json;
-use strowger_tests::agent_calls::quantile;
 use strowger_tests::api::Api;
+use strowger_tests::bench::{EFFECT_ROUNDS, median_percentile, p99_effect, scale_factor};
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::chat::Visitor;
 use strowger_tests::cluster::Cluster;
@@ -19,7 +19,7 @@ use strowger_tests::poll::eventually;
 use strowger_tests::usage::resident_kib;
 
 use crate::compare::server::Server;
-use crate::compare::{EXTENSIONS, answering, asked, callers, registering};
+use crate::compare::{EXTENSIONS, answering, callers, registering};
 use crate::{CALL_RATE, checked, extension, write_users};
 
 const OPEN: usize = 1_000;
@@ -27,7 +27,7 @@ const AGENTS: u32 = 100;
 const STORED: f64 = 100_000.0;
 /// Messages on screen before the first sample.
 const TRANSCRIPT: usize = 200;
-const SAMPLES: f64 = 500.0;
+const SAMPLES: f64 = 1_000.0;
 /// Between two messages of one visitor.
 const INTERVAL: Duration = Duration::from_secs(20);
 /// Between two messages of the chat on screen.
@@ -44,7 +44,7 @@ const OBSERVE: &str = "window.latencies = [];
 
 /// Measures and writes the section.
 pub fn measure(text: &mut String) {
-    let (chromium, scale) = (browser::install(), asked("SCALE", 1.0));
+    let (chromium, scale) = (browser::install(), scale_factor());
     let [open, stored] = [OPEN as f64, STORED].map(|count| (count * scale.min(1.0)) as usize);
     let (mut cluster, began) = (
         Cluster::start_with("figures.toml", write_site),
@@ -79,9 +79,10 @@ pub fn measure(text: &mut String) {
         EXTENSIONS / 2,
     );
     let _phones = answering();
-    let calls = (1_000.0 * scale) as u32;
+    let calls = (1_100.0 * scale) as u32;
     call_setup(&server, CALL_RATE);
-    let alone = call_setup(&server, calls);
+    let rounds = || [(); EFFECT_ROUNDS].map(|()| call_setup(&server, calls));
+    let alone = rounds();
 
     let (mut probe, mut visitors) = open_chats(&apis, open);
     let is_running = &AtomicBool::new(true);
@@ -101,7 +102,7 @@ pub fn measure(text: &mut String) {
         });
         let url = format!("{}/agent#token={}", apis[1].base(), tokens[0]);
         let _stop = Stop(is_running);
-        let loaded = call_setup(&server, calls);
+        let loaded = rounds();
         let on_screen =
             chromium.map(|chromium| watch(&chromium, &url, &mut probe, (SAMPLES * scale) as u32));
         is_running.store(false, Ordering::Relaxed);
@@ -117,33 +118,27 @@ pub fn measure(text: &mut String) {
         "## Web chat\n\n{open} open chats with {AGENTS} agents, beside {stored} closed one-message conversations. Each \
          visitor writes every 20 s. One agent uses Chromium on another node than the visitor, and watches a chat that \
          starts at {TRANSCRIPT} messages and gets four more a second. A sample ends after the paint. The other agents \
-         make the inbox's requests without a browser. Calls arrive at {CALL_RATE} a second, before Chromium starts.\n\n\
+         make the inbox's requests without a browser. Calls arrive at {CALL_RATE} a second, before Chromium starts. \
+         Their percentiles are medians of {EFFECT_ROUNDS} rounds before the chats open, and of as many after.\n\n\
          | Latency | p50, ms | p99, ms | Samples |\n|---|---|---|---|"
     );
-    for (name, samples) in [
-        ("Visitor to the agent's screen", on_screen.as_ref()),
-        ("Visitor to the other agents' HTTP clients", Some(&fetched)),
-        ("Call set-up without conversations", Some(&alone)),
-        ("Call set-up with them", Some(&loaded)),
+    for (name, rounds) in [
+        ("Visitor to the agent's screen", on_screen.as_slice()),
+        ("Visitor to the other agents' HTTP clients", &[fetched]),
+        ("Call setup without open chats", &alone),
+        ("Call setup with them", &loaded),
     ] {
-        let cells = samples.map(|ms| {
-            format!(
-                "{:.1} | {:.1} | {}",
-                quantile(ms, 0.5),
-                quantile(ms, 0.99),
-                ms.len()
-            )
-        });
+        let [p50, p99] = [50, 99].map(|percent| median_percentile(rounds, percent));
         let _ = writeln!(
             text,
-            "| {name} | {} |",
-            cells.as_deref().unwrap_or("no browser | | 0")
+            "| {name} | {p50:.1} | {p99:.1} | {} |",
+            rounds.concat().len()
         );
     }
-    let ratio = quantile(&loaded, 0.99) / quantile(&alone, 0.99);
+    let ratio = p99_effect(&loaded, &alone);
     let _ = writeln!(
         text,
-        "\nThe ratio of the call set-up p99 is {ratio:.2}. The largest node has {memory_mb:.0} MB resident.\n"
+        "\nRatio of the call setup p99: {ratio}. The largest node has {memory_mb:.0} MB resident.\n"
     );
 }
 

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use strowger_tests::agent_calls::quantile;
+use strowger_tests::bench::{EFFECT_ROUNDS, median_percentile, p99_effect};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
 use strowger_tests::sipp::{Running, Sipp};
@@ -16,13 +16,13 @@ const CLIENTS: u16 = 12;
 const RATE: u32 = 4;
 /// Agents per client, and its inbound channel quota.
 const AGENTS: u32 = 10;
-const PHASE_S: u32 = 8;
-/// Phases alternate, so that drift of the machine affects both loads alike.
-const ROUNDS: u32 = 5;
+/// Long enough for a p99 per phase.
+const PHASE_S: u32 = 25;
 
 #[derive(Default)]
 struct Samples {
-    setup_ms: Vec<f64>,
+    /// By phase.
+    setup_ms: Vec<Vec<f64>>,
     failed: u64,
     noisy_answered: u64,
     noisy_offered: u64,
@@ -39,7 +39,8 @@ pub fn measure(text: &mut String) {
     // Warm-up.
     phase(&cluster, 1, &mut Samples::default());
     let (mut usual, mut noisy) = (Samples::default(), Samples::default());
-    for _ in 0..ROUNDS {
+    // Phases alternate, so that drift of the machine affects both loads alike.
+    for _ in 0..EFFECT_ROUNDS {
         phase(&cluster, 1, &mut usual);
         phase(&cluster, 10, &mut noisy);
     }
@@ -47,26 +48,24 @@ pub fn measure(text: &mut String) {
         text,
         "## Client isolation\n\n{CLIENTS} clients share a trunk. Each has {AGENTS} agents, `channels_in = {AGENTS}`, and \
          {RATE} one-second calls per second from SIPp, without audio. In every other phase of {PHASE_S} s, one client \
-         gets ten times as many. Call setup is the time from INVITE to 200 for the other clients.\n\n\
+         gets ten times as many. Call setup is the time from INVITE to 200 for the other clients, and its \
+         percentiles are medians of {EFFECT_ROUNDS} phases.\n\n\
          | Load of one client | Its calls answered / offered | Others' calls answered / failed | Others' setup p50 / p99, ms |\n\
          |---|---|---|---|"
     );
     for (load, samples) in [("1×", &usual), ("10×", &noisy)] {
-        let [p50, p99] = [0.5, 0.99].map(|share| quantile(&samples.setup_ms, share));
+        let [p50, p99] = [50, 99].map(|percent| median_percentile(&samples.setup_ms, percent));
         let _ = writeln!(
             text,
             "| {load} | {} / {} | {} / {} | {p50:.1} / {p99:.1} |",
             samples.noisy_answered,
             samples.noisy_offered,
-            samples.setup_ms.len(),
+            samples.setup_ms.concat().len(),
             samples.failed
         );
     }
-    let ratio = quantile(&noisy.setup_ms, 0.99) / quantile(&usual.setup_ms, 0.99);
-    let _ = writeln!(
-        text,
-        "\nThe others' p99 changes by a factor of {ratio:.2}; the target is at most 1.10.\n"
-    );
+    let ratio = p99_effect(&noisy.setup_ms, &usual.setup_ms);
+    let _ = writeln!(text, "\nRatio of the others' p99: {ratio}.\n");
 }
 
 fn phase(cluster: &Cluster, factor: u32, samples: &mut Samples) {
@@ -86,6 +85,7 @@ fn phase(cluster: &Cluster, factor: u32, samples: &mut Samples) {
             .start()
     };
     let callers: Vec<Running> = (0..CLIENTS).map(start).collect();
+    let mut setup_ms = Vec::new();
     for (client, caller) in callers.into_iter().enumerate() {
         eventually(Duration::from_secs(60), "SIPp finishes", || {
             (!caller.runs()).then_some(())
@@ -96,10 +96,11 @@ fn phase(cluster: &Cluster, factor: u32, samples: &mut Samples) {
             samples.noisy_answered += counts.successful;
             samples.noisy_offered += counts.created;
         } else {
-            samples.setup_ms.extend(times);
+            setup_ms.extend(times);
             samples.failed += counts.failed;
         }
     }
+    samples.setup_ms.push(setup_ms);
 }
 
 /// Milliseconds from each first INVITE to its 200, from SIPp's message log, which is finer than its timers.

@@ -9,19 +9,16 @@ use strowger_tests::cluster::Cluster;
 /// Measures and writes the section.
 pub fn measure(text: &mut String) {
     text.push_str(
-        "## Customer import\n\nA CSV file with five columns, in no particular order, is imported into an empty cluster.\n\n\
+        "## Customer import\n\nA CSV file with five columns, in no particular order, is imported once into an empty cluster.\n\n\
          | Customers | Seconds | µs per row | Peak memory of the CLI, MiB |\n|---|---|---|---|\n",
     );
-    let [small, large] = [100_000, 1_000_000].map(|rows| run(text, rows));
-    let _ = writeln!(
-        text,
-        "\nA row takes {:.2} times as long in the larger file.\n",
-        large / small
-    );
+    for rows in [100_000, 1_000_000] {
+        run(text, rows);
+    }
+    text.push('\n');
 }
 
-/// Returns the microseconds per row.
-fn run(text: &mut String, rows: u64) -> f64 {
+fn run(text: &mut String, rows: u64) {
     let cluster = Cluster::start("basic.toml");
     let mut csv = "id,name,phone,email,city\n".to_owned();
     for row in 0..rows {
@@ -49,7 +46,6 @@ fn run(text: &mut String, rows: u64) -> f64 {
         "| {rows} | {seconds:.1} | {per_row:.0} | {} |",
         peak_kib / 1_024
     );
-    per_row
 }
 
 /// Runs a command, and samples its peak memory.

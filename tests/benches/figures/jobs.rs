@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use strowger_tests::bench::{maximum, percentile, scale_factor};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::mock_server::{Response, serve_http};
 use strowger_tests::poll::eventually;
@@ -16,7 +17,6 @@ use strowger_tests::sipp::Sipp;
 use strowger_tests::usage::resident_kib;
 
 use crate::checked;
-use crate::compare::asked;
 
 const SITE: &str = "queue_figures.toml";
 const CALL_RATE: u32 = 10;
@@ -35,7 +35,7 @@ pub fn measure(text: &mut String) {
 }
 
 fn delay(text: &mut String) {
-    let calls = (600.0 * asked("SCALE", 1.0)) as u32;
+    let calls = (600.0 * scale_factor()) as u32;
     let webhooks = CONCURRENCY.map(|limit| {
         let endpoint = ENDPOINT.replace("8000", &(8_000 + limit).to_string());
         format!("[[webhook]]\nname = 'w{limit}'\nevents = ['call.*', 'agent.*']\nconcurrency = {limit}\n{endpoint}")
@@ -78,10 +78,10 @@ fn delay(text: &mut String) {
             let at: Timestamp = event["at"].as_str()?.parse().ok()?;
             (at >= began).then(|| arrived.duration_since(at).as_secs_f64())
         };
-        let mut delays: Vec<f64> = arrivals.iter().filter_map(delay).collect();
-        delays.sort_by(f64::total_cmp);
-        let last = delays.len().checked_sub(1).expect("events arrive");
-        let [median, p99, max] = [50, 99, 100].map(|percent| delays[last * percent / 100]);
+        let delays: Vec<f64> = arrivals.iter().filter_map(delay).collect();
+        assert!(!delays.is_empty(), "events arrive");
+        let [median, p99] = [50, 99].map(|percent| percentile(&delays, percent));
+        let max = maximum(&delays);
         let _ = writeln!(
             text,
             "| {limit} | {} | {ended} | {median:.2} | {p99:.2} | {max:.2} |",
@@ -114,7 +114,7 @@ fn assert_ordered(arrivals: &[(Timestamp, Value)], is_total: bool) {
 }
 
 fn backlog(text: &mut String) {
-    let jobs = (100.0 * asked("SCALE", 1.0)).ceil() as u32 * 1_000;
+    let jobs = (100.0 * scale_factor()).ceil() as u32 * 1_000;
     let _ = writeln!(
         text,
         "\nA single node queues {jobs} jobs for a receiver that is down. Its resident memory is read before, and {TAIL:?} \

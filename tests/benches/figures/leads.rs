@@ -5,11 +5,10 @@ use std::net::SocketAddr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use strowger_tests::bench::{EFFECT_ROUNDS, effect, median, size};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::sipp::Sipp;
 use strowger_tests::usage::resident_kib;
-
-use crate::compare::asked;
 
 /// The node is idle once it uses less than [`IDLE_CPU_MS`] in this time, which leaves room for paced background scans.
 const IDLE_WINDOW: Duration = Duration::from_secs(5);
@@ -18,31 +17,31 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(1_800);
 
 /// Measures and writes the section.
 pub fn measure(text: &mut String) {
-    let dials = asked("DIALS", 2_000.0) as u32;
-    let sizes = [asked("LEADS_SMALL", 1e4), asked("LEADS_LARGE", 1e6)].map(|leads| leads as u32);
+    let dials = size("DIALS", 2_000_u32);
+    let sizes = [size("LEADS_SMALL", 1e4), size("LEADS_LARGE", 1e6)].map(|leads| leads as u32);
     assert!(
-        dials > 0 && sizes.iter().all(|leads| *leads >= 2 * dials),
-        "each list needs twice as many leads as DIALS"
+        dials >= 200 && sizes.iter().all(|leads| *leads >= 2 * dials),
+        "DIALS must be at least 200, and each list needs twice as many leads"
     );
     let _ = writeln!(
         text,
         "## Lead lists\n\nA single node imports leads with six columns and two numbers, in no particular order. Once it \
          is idle, an IVR campaign with a weekly cap dials SIPp at 20 calls per second, and hangs up on each answer. CPU \
-         is measured over {dials} dials after a warm-up, and memory is the highest resident size during them. The node \
+         is the median of {EFFECT_ROUNDS} windows that share {dials} dials after a warm-up, and \
+         memory is the highest resident size during them. The node \
          is not restarted after the import.\n\n\
          | Leads | Import, s | Until idle, s | CPU per dial, ms | Memory, MB |\n|---|---|---|---|---|"
     );
     let [small, large] = sizes.map(|leads| run(text, leads, dials));
     let _ = writeln!(
         text,
-        "\nWith the larger list, a dial takes {:.2} times the CPU, and the node needs {:.0} MB more.\n",
-        large.0 / small.0,
-        large.1 - small.1
+        "\nRatio of the CPU per dial: {}.\n",
+        effect(&large, &small)
     );
 }
 
-/// Returns the CPU per dial in ms, and the memory in MB.
-fn run(text: &mut String, leads: u32, dials: u32) -> (f64, f64) {
+/// Returns the CPU per dial of each window, in ms.
+fn run(text: &mut String, leads: u32, dials: u32) -> [f64; EFFECT_ROUNDS] {
     let cluster = Cluster::single("lead_figures.toml");
     let file = cluster.dir().join("leads.csv");
     std::fs::write(&file, lead_file(leads)).expect("a temporary directory");
@@ -64,16 +63,21 @@ fn run(text: &mut String, leads: u32, dials: u32) -> (f64, f64) {
         .start();
     command(&cluster, &["campaign", "resume", "offer"]);
     let deadline = Instant::now() + timeout;
-    let (first, _) = dial_until(&cluster, dials / 10, deadline);
-    let cpu_before = cluster.cpu_ms();
-    let (last, memory_mb) = dial_until(&cluster, first + dials, deadline);
-    let per_dial = (cluster.cpu_ms() - cpu_before) / f64::from(last - first);
+    let (mut done, _) = dial_until(&cluster, dials / 10, deadline);
+    let mut memory_mb = 0_f64;
+    let windows = std::array::from_fn(|_| {
+        let (first, cpu_before) = (done, cluster.cpu_ms());
+        let (last, peak_mb) = dial_until(&cluster, first + dials / EFFECT_ROUNDS as u32, deadline);
+        (done, memory_mb) = (last, memory_mb.max(peak_mb));
+        (cluster.cpu_ms() - cpu_before) / f64::from(last - first)
+    });
+    let per_dial = median(&windows);
     assert_eq!(count(&cluster, "again"), 0, "some calls failed");
     let _ = writeln!(
         text,
         "| {leads} | {import_s:.0} | {idle_s:.0} | {per_dial:.2} | {memory_mb:.0} |"
     );
-    (per_dial, memory_mb)
+    windows
 }
 
 fn lead_file(leads: u32) -> String {

@@ -4,16 +4,14 @@
 use std::fmt::Write as _;
 
 use strowger_kit::dialer::Simulation;
+use strowger_tests::bench::scale_factor;
 
 const LIMIT_PERCENT: u32 = 3;
 /// Team sizes, each with the occupancy of the best fixed dial ratio for that size.
 const TEAMS: [(u32, f64); 4] = [(5, 74.0), (10, 80.9), (20, 85.2), (50, 90.8)];
 
 pub fn measure(text: &mut String) {
-    let scale: f64 = std::env::var("SCALE")
-        .ok()
-        .and_then(|text| text.parse().ok())
-        .unwrap_or(1.0);
+    let scale = scale_factor();
     let (hours, seeds) = (
         (24.0 * scale).ceil() as u64,
         (200.0 * scale.min(1.0)).ceil() as u64,
@@ -25,7 +23,8 @@ pub fn measure(text: &mut String) {
         30-day period with a limit of {LIMIT_PERCENT} %. 30 % of the calls are answered after 5 to 20 s, and the rest \
         time out at 25 s. Talk time is lognormal with mean and standard deviation 120 s, and wrap-up takes 15 s. \
         Occupancy is talk plus wrap-up, and includes the progressive start and the redials of abandoned calls.\n\n\
-        The baseline comes from a separate simulation of 500 hours, which keeps a fixed number of calls ringing per \
+        The fixed-ratio column is a constant reference, not measured by this run. It comes from a separate simulation \
+        of 500 hours, which keeps a fixed number of calls ringing per \
         idle agent, tuned for each team size. Progressive dialling reaches 66 % there.\n\n\
         | Agents | Occupancy | Fixed ratio | Answered | Abandoned | Peak abandon rate |\n|---|---|---|---|---|---|"
     );

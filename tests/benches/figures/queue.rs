@@ -5,14 +5,15 @@ use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use strowger_tests::agent_calls::{AgentCalls, quantile};
+use strowger_tests::agent_calls::AgentCalls;
+use strowger_tests::bench::percentile;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
 use strowger_tests::sipp::Sipp;
 
 const AGENTS: u32 = 50;
 /// Callers at a time, talk in ms, calls measured.
-const RUNS: [(u32, u32, u32); 3] = [(60, 2_000, 375), (100, 500, 1_500), (100, 100, 3_000)];
+const RUNS: [(u32, u32, u32); 3] = [(60, 2_000, 1_100), (100, 500, 1_500), (100, 100, 3_000)];
 
 /// Measures and writes the table.
 pub fn measure(text: &mut String) {
@@ -64,8 +65,8 @@ fn run(text: &mut String, callers: u32, talk_ms: u32, calls: u32) {
         text,
         "| {callers} / {talk_ms} | {rate:.1} ({ideal:.0}) | {:.1} / {:.1} ({} offers) | \
          {per_call:.2} |",
-        quantile(&gaps, 0.5),
-        quantile(&gaps, 0.99),
+        percentile(&gaps, 50),
+        percentile(&gaps, 99),
         gaps.len()
     );
 }

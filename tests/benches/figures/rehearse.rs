@@ -4,9 +4,8 @@ use std::fmt::Write as _;
 use std::process::Stdio;
 use std::time::Instant;
 
+use strowger_tests::bench::scale_factor;
 use strowger_tests::rehearsal::{Rehearsal, estimate};
-
-use crate::compare::asked;
 
 /// Calls per hour from 08:00: 8,600 in all.
 const DAY: [u32; 8] = [800, 1_200, 1_300, 1_200, 1_000, 1_150, 1_100, 850];
@@ -20,11 +19,11 @@ const ERLANG_A: [(&str, f64); 3] = [
 
 /// Measures and writes the section.
 pub fn measure(text: &mut String) {
-    let scale = asked("SCALE", 1.0);
+    let scale = scale_factor();
     text.push_str(
         "## Rehearsal\n\n`strowgerd rehearse` plays a forecast through one queue with 200 agents: 8,600 calls a day, 1,300 in \
-         the busy hour, 510 s of mean talk time and 30 s of wrap-up. The time covers the whole command, with the minimum of \
-         three runs and the HTML report.\n\n| Days | Calls | Seconds | Peak memory, MiB |\n|---|---|---|---|\n",
+         the busy hour, 510 s of mean talk time and 30 s of wrap-up. The time covers the whole command, with its default number of \
+         runs, their confidence intervals and the HTML report.\n\n| Days | Calls | Seconds | Peak memory, MiB |\n|---|---|---|---|\n",
     );
     let [small, large] = [1, 10].map(|days| run(text, days, scale));
     let _ = writeln!(
@@ -33,7 +32,7 @@ pub fn measure(text: &mut String) {
          and 120 s of patience, over ten runs of four hours.\n\n| Metric | Erlang A | Rehearsal, 95 % interval |\n|---|---|---|",
         large / small
     );
-    let runs = ((10.0 * scale) as u32).max(2);
+    let runs = ((10.0 * scale) as u32).max(3);
     let files = Rehearsal::of_queue(50, 0, vec![2_880.0; ((4.0 * scale) as usize).max(2)]);
     let report = files.report(&format!("--talk 60s --patience 120s --runs {runs}"));
     let totals = &report["scenarios"][0]["totals"];
@@ -57,8 +56,7 @@ fn run(text: &mut String, days: usize, scale: f64) -> f64 {
     let calls: f64 = hours.clone().sum();
     let files = Rehearsal::of_queue(200, 30, hours);
     let began = Instant::now();
-    let peak_kib =
-        crate::import::peak_kib(files.command("--talk 510s --runs 3").stdout(Stdio::null()));
+    let peak_kib = crate::import::peak_kib(files.command("--talk 510s").stdout(Stdio::null()));
     let seconds = began.elapsed().as_secs_f64();
     let _ = writeln!(
         text,

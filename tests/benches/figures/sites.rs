@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use strowger_tests::bench::{maximum, percentile};
 use strowger_tests::two_sites::{self, Fault};
 
 const OUTBOUND_CALLS: usize = 100;
@@ -19,8 +20,8 @@ pub fn measure(text: &mut String) {
          buildings share {OUTBOUND_CALLS} recorded trunk calls over UDP, three over TLS with SRTP, one to Chromium, and \
          four queued callers. A gap is a stream's longest interval between two RTP packets, captured at the phones and \
          the carrier; a lossless stream shows 20 ms. After a link cut, the old holder sends until it learns of its \
-         successor, so a short silence within those packets is not counted.\n\n\
-         | Fault | Phase | Streams moved | Gap p50, ms | p99 | Other building's streams | Their max gap, ms |\n|{}\n",
+         successor, so a short silence within those packets is not counted. Each fault is injected once.\n\n\
+         | Fault | Phase | Streams moved | Gap p50, ms | Max | Other building's streams | Their max gap, ms |\n|{}\n",
         "---|".repeat(7),
     );
     for (name, fault) in ROUNDS {
@@ -31,7 +32,15 @@ pub fn measure(text: &mut String) {
             break;
         };
         for (phase, gaps) in ["failover", "failback"].into_iter().zip(phases) {
-            let _ = writeln!(text, "| {name} | {phase} | {} |", gaps.cells());
+            let _ = writeln!(
+                text,
+                "| {name} | {phase} | {} | {:.0} | {:.0} | {} | {:.0} |",
+                gaps.moved.len(),
+                percentile(&gaps.moved, 50),
+                maximum(&gaps.moved),
+                gaps.other.len(),
+                maximum(&gaps.other)
+            );
         }
     }
     text.push('\n');

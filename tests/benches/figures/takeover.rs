@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use serde_json::json;
-use strowger_tests::agent_calls::quantile;
+use strowger_tests::bench::{maximum, percentile};
 use strowger_tests::cluster::{Cluster, is_gone};
 use strowger_tests::poll::eventually;
 
@@ -57,10 +57,8 @@ pub fn measure(text: &mut String) {
         text,
         "## API writes after leader failure\n\nA client of a surviving node sends commands back to back while the \
          leader is killed with SIGKILL, {KILLS} times. Time from the kill to the next committed command: \
-         p50 {:.0} ms, p90 {:.0} ms, p99 {:.0} ms, maximum {:.0} ms.\n",
-        quantile(&resumed, 0.5),
-        quantile(&resumed, 0.9),
-        quantile(&resumed, 0.99),
-        quantile(&resumed, 1.0)
+         p50 {:.0} ms, maximum {:.0} ms.\n",
+        percentile(&resumed, 50),
+        maximum(&resumed)
     );
 }
