@@ -5,6 +5,7 @@
 //! RTCP, and do not follow a call to another address. For those things there is [`crate::talks`].
 
 mod sound;
+pub mod timed;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
@@ -21,11 +22,12 @@ use crate::phone::message::{
     Algorithm, Message, audio_of, authorization, description, response_to, uri_of,
 };
 use crate::poll::eventually;
+use crate::rtp::with_crypto;
 
 /// The demonstration trusts this address, so that it may send as much as many hosts.
 const HOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
-/// These ports are below all that SIPp names in its SDP.
-const SIP: SocketAddr = SocketAddr::new(HOST, 5_190);
+/// The SIP address of all phones. It and the RTP port are below all that SIPp names in its SDP.
+pub const SIP: SocketAddr = SocketAddr::new(HOST, 5_190);
 const RTP: SocketAddr = SocketAddr::new(HOST, 5_200);
 /// Requests under way at once.
 const TOGETHER: usize = 20;
@@ -91,6 +93,20 @@ impl LightTalks {
 
     /// The same, through a queue or with SRTP.
     pub fn begin_with(pairs: &[Pair], options: Options) -> Self {
+        let mut talks = Self::start(options);
+        for some in pairs.chunks(TOGETHER) {
+            talks.register(some);
+            talks.connect(some.iter().map(|pair| invite(pair, options)));
+        }
+        eventually(SOON, "every end is heard", || {
+            std::thread::sleep(Duration::from_millis(200));
+            (talks.heard().pauses_ms.len() == 2 * pairs.len()).then_some(())
+        });
+        talks
+    }
+
+    /// Starts the phones without any calls.
+    pub fn start(options: Options) -> Self {
         let socket = UdpSocket::bind(SIP).expect("the port is free");
         let (sound, carrying) = sound::start(RTP, options.srtp.map(|(_, cipher)| cipher));
         let (tell, finals) = channel();
@@ -103,27 +119,38 @@ impl LightTalks {
             let (sound, shared) = (sound.clone(), Arc::clone(&shared));
             std::thread::spawn(move || read(&socket, &tell, &sound, &shared))
         };
-        let mut talks = Self {
+        Self {
             socket,
             finals,
             sound,
             shared,
             calls: Vec::new(),
             threads: vec![reading, carrying],
-        };
-        for some in pairs.chunks(TOGETHER) {
-            talks.ask(some.iter().map(register));
-            for (answer, server) in talks.ask(some.iter().map(|pair| invite(pair, options))) {
-                let (to, _) = audio_of(&answer.body).expect("the answer has an SDP");
-                let _ = talks.sound.send(Order::Add(to));
-                talks.calls.push((answer, server));
-            }
         }
-        eventually(SOON, "every end is heard", || {
-            std::thread::sleep(Duration::from_millis(200));
-            (talks.heard().pauses_ms.len() == 2 * pairs.len()).then_some(())
-        });
-        talks
+    }
+
+    /// Registers the called phones.
+    pub fn register(&self, pairs: &[Pair]) {
+        for some in pairs.chunks(TOGETHER) {
+            self.ask(some.iter().map(register));
+        }
+    }
+
+    /// Makes one more call, and waits for its answer.
+    pub fn dial(&mut self, pair: &Pair) {
+        self.connect(std::iter::once(unique_invite(pair, self.shared.options)));
+    }
+
+    /// The caller of the oldest call hangs up.
+    pub fn hang_up_oldest(&mut self) {
+        let (answer, server) = self.calls.remove(0);
+        let (to, _) = audio_of(&answer.body).expect("the answer has an SDP");
+        let _ = self.sound.send(Order::Remove(to));
+        self.ask(std::iter::once(Request {
+            message: in_dialog(&answer, "BYE", 3),
+            server,
+            login: None,
+        }));
     }
 
     /// The sound that has come since the last call of this.
@@ -150,6 +177,14 @@ impl LightTalks {
         eventually(SOON, "all called ends are told", || {
             (self.ended() >= self.calls.len()).then_some(())
         });
+    }
+
+    fn connect<'l>(&mut self, invites: impl Iterator<Item = Request<'l>>) {
+        for (answer, server) in self.ask(invites) {
+            let (to, _) = audio_of(&answer.body).expect("the answer has an SDP");
+            let _ = self.sound.send(Order::Add(to));
+            self.calls.push((answer, server));
+        }
     }
 
     /// Sends requests until each has its 200, and answers challenges. Returns these responses with their servers.
@@ -203,7 +238,7 @@ impl Drop for LightTalks {
 fn read(socket: &UdpSocket, finals: &Sender<Message>, sound: &Sender<Order>, shared: &Shared) {
     let wait = Some(Duration::from_millis(100));
     socket.set_read_timeout(wait).expect("it is not zero");
-    let (mut answered, mut ended) = (BTreeSet::new(), BTreeSet::new());
+    let (mut answered, mut ended) = (BTreeMap::new(), BTreeSet::new());
     let mut bytes = [0; 8_192];
     while !shared.stop.load(Ordering::Relaxed) {
         let Ok((length, from)) = socket.recv_from(&mut bytes) else {
@@ -225,12 +260,18 @@ fn read(socket: &UdpSocket, finals: &Sender<Message>, sound: &Sender<Order>, sha
         }
         match message.method() {
             Some("ACK") => continue,
-            Some("INVITE") if message.tag("To").is_none() && answered.insert(message.call_id()) => {
+            Some("INVITE") if message.tag("To").is_none() => {
                 let (to, _) = audio_of(&message.body).expect("the INVITE has an SDP");
-                let _ = sound.send(Order::Add(to));
+                if answered.insert(message.call_id(), to).is_none() {
+                    let _ = sound.send(Order::Add(to));
+                }
             }
             Some("BYE") => {
-                ended.insert(message.call_id());
+                if ended.insert(message.call_id())
+                    && let Some(to) = answered.get(&message.call_id())
+                {
+                    let _ = sound.send(Order::Remove(*to));
+                }
                 shared.ended.store(ended.len(), Ordering::Relaxed);
             }
             _ => {}
@@ -271,6 +312,16 @@ fn invite(pair: &Pair, options: Options) -> Request<'_> {
         server: pair.server,
         login: Some(&pair.caller),
     }
+}
+
+/// An INVITE with a new Call-ID, for a number that is dialled more than once.
+fn unique_invite(pair: &Pair, options: Options) -> Request<'_> {
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    let id = format!("call-{}", CALLS.fetch_add(1, Ordering::Relaxed));
+    let mut request = invite(pair, options);
+    set(&mut request.message, "Via", via(&id, "first"));
+    set(&mut request.message, "Call-ID", id);
+    request
 }
 
 /// A request outside of a dialog. Its To names the called phone of the pair.
@@ -335,19 +386,11 @@ fn via(call_id: &str, step: &str) -> String {
 
 /// An offer, or the answer to one.
 fn sdp(options: Options, offer: Option<&str>) -> String {
-    const SUITE: &str = "AES_CM_128_HMAC_SHA1_80";
-    let mut sdp = description(HOST, RTP.port(), "sendrecv", 1);
-    let Some((key, _)) = options.srtp else {
-        return sdp;
-    };
-    if offer.is_none_or(|offer| offer.contains("RTP/SAVP")) {
-        sdp = sdp.replace("RTP/AVP", "RTP/SAVP");
+    let sdp = description(HOST, RTP.port(), "sendrecv", 1);
+    match options.srtp {
+        Some((key, _)) => with_crypto(sdp, key, offer),
+        None => sdp,
     }
-    let attribute = offer.map_or("a=crypto:1 ", |offer| {
-        let offered = offer.lines().find_map(|line| line.split_once(SUITE));
-        offered.expect("the server offers SRTP").0
-    });
-    format!("{sdp}{attribute}{SUITE} inline:{key}\r\n")
 }
 
 fn set(message: &mut Message, name: &str, value: String) {

@@ -2,6 +2,7 @@
 //! there may be fax, which is sent and kept byte for byte.
 
 mod light;
+mod sdes;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
@@ -12,6 +13,8 @@ use audio_codec::g722::{G722Decoder, G722Encoder};
 use audio_codec::{Decoder, Encoder};
 
 pub use self::light::Light;
+pub(crate) use self::sdes::with_crypto;
+pub use self::sdes::{Decrypt, Srtp};
 use crate::arrival::{self, Arrival};
 use crate::phone::message::{description, fax_description};
 use crate::stream::{Packet, Stream};
@@ -38,7 +41,9 @@ pub struct Counts {
     pub sent: u64,
     /// Audio packets received.
     pub received: u64,
-    /// Those of them with G.722.
+    /// SRTP packets that failed authentication, or did not carry the other end's audio.
+    pub corrupt: u64,
+    /// Audio packets received with G.722.
     pub in_g722: u64,
     /// Packets missing according to the sequence numbers, for each source.
     pub lost: u64,
@@ -67,6 +72,7 @@ struct Fax {
 
 struct Shared {
     remote: Option<SocketAddr>,
+    srtp: Option<sdes::Session>,
     /// It takes the place of sound.
     fax: Option<Fax>,
     tone_hz: u32,
@@ -106,6 +112,7 @@ impl Audio {
         let address = socket.local_addr().expect("bound");
         let shared = Arc::new(Mutex::new(Shared {
             remote: None,
+            srtp: light.and_then(|light| light.srtp).map(sdes::Session::new),
             fax: None,
             tone_hz,
             sending: true,
@@ -183,6 +190,9 @@ impl Audio {
             return fax_description(own, version);
         }
         let text = description(own.ip(), own.port(), direction, version);
+        if let Some(srtp) = &self.lock().srtp {
+            return srtp.describe(text);
+        }
         if self.lock().has_g722 {
             text.replace("RTP/AVP 0", &format!("RTP/AVP {G722_TYPE} 0"))
         } else {
@@ -198,6 +208,9 @@ impl Audio {
         let names_it = formats.any(|format| format == G722_TYPE.to_string());
         let mut shared = self.lock();
         shared.sends_g722 = shared.has_g722 && names_it;
+        if let Some(srtp) = &mut shared.srtp {
+            srtp.set_peer_sdp(theirs);
+        }
     }
 
     /// Sets the destination; `None` for none.

@@ -3,7 +3,7 @@
 //!
 //! The first bytes of the G.711 in a packet name the end that sent it, and number its packets. So no table of
 //! addresses is searched, and only sound that has passed through the exchange counts. SRTP is not decrypted:
-//! its streams are told apart by source port, and losses by sequence number.
+//! its streams are told apart by source address, and losses by sequence number.
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, UdpSocket};
@@ -48,6 +48,8 @@ pub struct Heard {
 pub(super) enum Order {
     /// One more end sends, to this address.
     Add(SocketAddr),
+    /// The end that sends to this address stops.
+    Remove(SocketAddr),
     Report(Sender<Heard>),
     Stop,
 }
@@ -55,6 +57,7 @@ pub(super) enum Order {
 struct End {
     encrypt: Option<Encrypt>,
     to: SocketAddr,
+    is_sending: bool,
     sent: u32,
     /// The last of its packets that came back: its number, and when, in ms since the start.
     last: Option<(u16, u64)>,
@@ -64,6 +67,8 @@ struct End {
 
 struct Sound {
     cipher: Option<fn() -> Encrypt>,
+    by_address: BTreeMap<SocketAddr, usize>,
+    /// For a server that sends from another IP address than that in its SDP.
     by_port: BTreeMap<u16, usize>,
     socket: UdpSocket,
     packet: Vec<u8>,
@@ -88,6 +93,7 @@ pub(super) fn start(
     packet[HEADER..HEADER + 2].copy_from_slice(&OURS.to_be_bytes());
     let sound = Sound {
         cipher,
+        by_address: BTreeMap::new(),
         by_port: BTreeMap::new(),
         socket,
         packet,
@@ -117,14 +123,21 @@ impl Sound {
             for order in orders.try_iter() {
                 match order {
                     Order::Add(to) => {
+                        self.by_address.insert(to, self.ends.len());
                         self.by_port.insert(to.port(), self.ends.len());
                         self.ends.push(End {
                             encrypt: self.cipher.map(|cipher| cipher()),
                             to,
+                            is_sending: true,
                             sent: 0,
                             last: None,
                             pause_ms: None,
                         });
+                    }
+                    Order::Remove(to) => {
+                        for end in self.ends.iter_mut().filter(|end| end.to == to) {
+                            end.is_sending = false;
+                        }
                     }
                     Order::Report(to) => drop(to.send(self.report())),
                     Order::Stop => return,
@@ -135,6 +148,9 @@ impl Sound {
 
     fn send(&mut self, index: usize) {
         let (end, packet) = (&mut self.ends[index], self.packet.as_mut_slice());
+        if !end.is_sending {
+            return;
+        }
         end.sent += 1;
         // Byte by byte, since copying slices takes many times as long in a program that is not optimised.
         let time = end.sent.wrapping_mul(SAMPLES);
@@ -164,7 +180,10 @@ impl Sound {
             let (index, number) = match self.cipher {
                 None if length == plain && word(0) == OURS => (Some(word(2) as usize), word(4)),
                 Some(_) if length == plain + SRTP_TAG => (
-                    self.by_port.get(&from.port()).copied(),
+                    self.by_address
+                        .get(&from)
+                        .or_else(|| self.by_port.get(&from.port()))
+                        .copied(),
                     u16::from_be_bytes([bytes[2], bytes[3]]),
                 ),
                 _ => continue,

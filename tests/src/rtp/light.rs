@@ -9,7 +9,9 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
+use super::sdes::{Srtp, TAG_BYTES};
 use super::{PACKET_TIME, SAMPLES, Shared};
+use crate::light_talks::Encrypt;
 use crate::{g711, tone};
 
 /// The moments of the 20 ms at which packets are sent.
@@ -18,15 +20,20 @@ const MOMENTS: u32 = 10;
 const READ_EVERY: u16 = 5;
 /// A tone with whole periods in one packet.
 const TONE_HZ: u32 = 400;
+const HEADER_BYTES: usize = 12;
 
 /// The thread that serves such calls. It ends when all clones are dropped, and its calls have ended.
 #[derive(Clone)]
-pub struct Light(Sender<End>);
+pub struct Light {
+    ends: Sender<End>,
+    pub(super) srtp: Option<Srtp>,
+}
 
 /// One end of a call.
 struct End {
     socket: UdpSocket,
     shared: Arc<Mutex<Shared>>,
+    encrypt: Option<Encrypt>,
     packet: Vec<u8>,
     sequence: u16,
     timestamp: u32,
@@ -37,7 +44,18 @@ impl Light {
     pub fn start() -> Self {
         let (new, added) = channel();
         std::thread::spawn(move || run(&added));
-        Self(new)
+        Self {
+            ends: new,
+            srtp: None,
+        }
+    }
+
+    /// The same for calls that require SRTP. Every received packet is decrypted and checked.
+    pub fn with_srtp(srtp: Srtp) -> Self {
+        Self {
+            srtp: Some(srtp),
+            ..Self::start()
+        }
     }
 
     pub(super) fn serve(&self, socket: UdpSocket, shared: Arc<Mutex<Shared>>) {
@@ -49,11 +67,12 @@ impl Light {
         let end = End {
             socket,
             shared,
+            encrypt: self.srtp.map(|srtp| (srtp.sender)()),
             packet,
             sequence: port,
             timestamp: 0,
         };
-        self.0.send(end).expect("the thread runs");
+        self.ends.send(end).expect("the thread runs");
     }
 }
 
@@ -80,6 +99,16 @@ fn run(added: &Receiver<End>) {
     }
 }
 
+/// The packet as it is sent: encrypted into `buffer` if there is a cipher.
+fn protect<'a>(packet: &'a [u8], encrypt: &mut Option<Encrypt>, buffer: &'a mut [u8]) -> &'a [u8] {
+    let Some(encrypt) = encrypt else {
+        return packet;
+    };
+    buffer[..packet.len()].copy_from_slice(packet);
+    encrypt(buffer, packet.len());
+    &buffer[..packet.len() + TAG_BYTES]
+}
+
 impl End {
     /// Sends a packet, and sometimes counts those that have come. False when the audio was dropped.
     fn turn(&mut self, buffer: &mut [u8]) -> bool {
@@ -89,14 +118,28 @@ impl End {
         self.packet[2..4].copy_from_slice(&self.sequence.to_be_bytes());
         self.packet[4..8].copy_from_slice(&self.timestamp.to_be_bytes());
         if let Some(remote) = state.remote.filter(|_| state.sending && !state.muted)
-            && self.socket.send_to(&self.packet, remote).is_ok()
+            && self
+                .socket
+                .send_to(protect(&self.packet, &mut self.encrypt, buffer), remote)
+                .is_ok()
         {
             state.counts.sent += 1;
         }
         if self.sequence.is_multiple_of(READ_EVERY) {
             let before = state.counts.received;
-            while self.socket.recv(buffer).is_ok() {
-                state.counts.received += 1;
+            while let Ok(length) = self.socket.recv(buffer) {
+                // RTCP for a neighbouring port (RFC 5761 §4).
+                if (192..224).contains(&buffer[1]) {
+                    continue;
+                }
+                let is_intact = state.srtp.as_mut().is_none_or(|srtp| {
+                    let length = srtp.decrypt(&mut buffer[..length]);
+                    length.is_some_and(|length| {
+                        buffer[HEADER_BYTES..length] == self.packet[HEADER_BYTES..]
+                    })
+                });
+                state.counts.received += u64::from(is_intact);
+                state.counts.corrupt += u64::from(!is_intact);
             }
             if state.counts.received > before {
                 state.counts.last = Some(Instant::now());
