@@ -6,7 +6,10 @@
 //! There are 200 callers in menus at once, or as many as `STROWGER_BENCH_CALLS` says. Talks are never more than 100
 //! at once, so that the usual limit of open files is enough for them. Without the argument `--bench`, as when tests
 //! are run, there is one short round.
+//!
+//! `WORK=costs` or `WORK=admission` runs one of the two parts, and `SCALE` sets their duration.
 
+mod admission;
 mod load;
 mod rtpengine;
 
@@ -24,6 +27,7 @@ use strowger_media::{
     Clip, Codec, Engine, EngineConfig, Event, EventReceiver, LegKey, LegMedia, MediaError,
     MediaWorkload, PlayToken, Recorder, RecordingKey, Repeat,
 };
+use strowger_tests::bench::{self, median};
 
 const SERVICE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 77, 2));
 /// Packets of speech that each phone sends over and over.
@@ -181,11 +185,28 @@ fn main() {
     } else {
         (1, 200, 2)
     };
-    let (time, calls) = (
-        Duration::from_millis(ms),
-        setting("STROWGER_BENCH_CALLS", calls),
+    let (work, scale) = (bench::setting("WORK"), bench::size("SCALE", 1.0));
+    let work = work.as_deref();
+    assert!(
+        matches!(work, None | Some("costs" | "admission")),
+        "unknown WORK: choose costs or admission"
     );
     let sounds = sounds();
+    if work != Some("admission") {
+        let time = Duration::from_millis(ms).mul_f64(scale);
+        compare_costs(
+            &sounds,
+            rounds,
+            time,
+            setting("STROWGER_BENCH_CALLS", calls),
+        );
+    }
+    if is_full && work != Some("costs") {
+        admission::measure(&sounds, scale);
+    }
+}
+
+fn compare_costs(sounds: &Sounds, rounds: u32, time: Duration, calls: u64) {
     let other = rtpengine::version();
     let count = CASES.len() + usize::from(other.is_some());
     let mut costs: Vec<Costs> = (0..count).map(|_| Costs::default()).collect();
@@ -196,8 +217,8 @@ fn main() {
         }
         for place in order {
             let ((percent, missed), refused) = match CASES.get(place) {
-                Some(case) => ours(case, &sounds, case.at_once(calls), time),
-                None => (theirs(&sounds, calls.min(TALKS_MAX), time), 0),
+                Some(case) => ours(case, sounds, case.at_once(calls), time),
+                None => (theirs(sounds, calls.min(TALKS_MAX), time), 0),
             };
             costs[place].refused = costs[place].refused.max(refused);
             costs[place].add(percent, &missed);
@@ -228,9 +249,8 @@ fn print(costs: &[Costs], other: Option<String>, calls: u64, rounds: u32) {
     let names = CASES.iter();
     let names = names.map(|case| (case.name.to_owned(), case.at_once(calls)));
     for ((name, at_once), cost) in names.chain(other).zip(costs) {
-        let pairs = cost.percent.iter().zip(&costs[0].percent);
-        let ratios: Vec<f64> = pairs.map(|(own, relayed)| own / relayed).collect();
-        let (percent, ratio) = (median(&cost.percent), median(&ratios));
+        let percent = median(&cost.percent);
+        let ratio = percent / median(&costs[0].percent);
         let refused = cost.refused;
         let (lost, gaps, longest) = (cost.lost, cost.gaps, cost.longest.as_millis());
         println!(
@@ -263,7 +283,7 @@ fn ours(case: &Case, sounds: &Sounds, calls: u64, time: Duration) -> ((f64, Miss
     let mut phones = Phones::new();
     let mut lines: Vec<Line> = Vec::new();
     let mut refused = 0;
-    for call in 0..calls {
+    for _ in 0..calls {
         if case.work() == MediaWorkload::Transcoding {
             // These calls arrive over time, so that the load of the earlier ones is measured.
             phones.talk(&lines, ARRIVAL_INTERVAL);
@@ -272,20 +292,7 @@ fn ours(case: &Case, sounds: &Sounds, calls: u64, time: Duration) -> ((f64, Miss
             refused += 1;
             continue;
         }
-        let mut legs = Vec::new();
-        for codec in case.codecs {
-            let leg = LegKey(u128::from(call) * 4 + legs.len() as u128);
-            let opened = engine.open(leg, SERVICE).expect("opens");
-            let media = LegMedia::new(phones.address(), *codec);
-            engine.configure(leg, media).expect("configures");
-            lines.push(Line {
-                to: SocketAddr::new(SERVICE, opened.rtp_port),
-                codec: *codec,
-                sound: Arc::clone(&sounds[codec]),
-                first_key: case.is_menu().then_some(lines.len()),
-            });
-            legs.push(leg);
-        }
+        let legs = open_legs(&engine, &phones, case.codecs, sounds, &mut lines);
         (case.connect)(&engine, &recorder, &legs).expect("connects");
     }
     let used = || processor_time("self", "media-");
@@ -299,7 +306,31 @@ fn ours(case: &Case, sounds: &Sounds, calls: u64, time: Duration) -> ((f64, Miss
     (found, refused)
 }
 
-/// The same for a call that rtpengine relays.
+/// Opens one leg per codec, and adds its phone to `lines`. A lone leg is an IVR caller, who sends DTMF.
+fn open_legs(
+    engine: &Engine,
+    phones: &Phones,
+    codecs: &[Codec],
+    sounds: &Sounds,
+    lines: &mut Vec<Line>,
+) -> Vec<LegKey> {
+    let open = |codec: &Codec| {
+        let leg = LegKey(lines.len() as u128);
+        let opened = engine.open(leg, SERVICE).expect("opens");
+        let media = LegMedia::new(phones.address(), *codec);
+        engine.configure(leg, media).expect("configures");
+        lines.push(Line {
+            to: SocketAddr::new(SERVICE, opened.rtp_port),
+            codec: *codec,
+            sound: Arc::clone(&sounds[codec]),
+            first_key: (codecs.len() == 1).then_some(lines.len()),
+        });
+        leg
+    };
+    codecs.iter().map(open).collect()
+}
+
+/// Percent of a core for a call that rtpengine relays, and what its phones have missed.
 fn theirs(sounds: &Sounds, calls: u64, time: Duration) -> (f64, Missed) {
     let mut engine = Rtpengine::start();
     let phones = Phones::new();
@@ -328,10 +359,4 @@ fn measure(
     let took = start.elapsed().as_secs_f64();
     let percent = (used() - before).as_secs_f64() / took / calls as f64 * 100.0;
     (percent, phones.hang_up())
-}
-
-fn median(values: &[f64]) -> f64 {
-    let mut sorted = values.to_vec();
-    sorted.sort_by(f64::total_cmp);
-    sorted[sorted.len() / 2]
 }

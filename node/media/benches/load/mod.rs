@@ -37,6 +37,8 @@ pub struct Line {
 
 /// Sound that the phones have missed.
 pub struct Missed {
+    /// Packets that the phones sent.
+    pub sent: u64,
     /// Packets that were sent and not received by another phone.
     pub packets: u64,
     /// Gaps in what they received.
@@ -105,11 +107,11 @@ impl Phones {
         let start = Instant::now();
         for slice in 0.. {
             let due = Duration::from_millis(slice);
-            if due >= time {
-                break;
-            }
             if let Some(wait) = due.checked_sub(start.elapsed()) {
                 std::thread::sleep(wait);
+            }
+            if due >= time {
+                break;
             }
             let turn = usize::try_from(slice).unwrap_or(0) % SLICES;
             self.rounds += usize::from(turn == 0);
@@ -126,6 +128,7 @@ impl Phones {
         self.over.store(true, Ordering::Release);
         let received = self.listener.join().expect("listened");
         Missed {
+            sent: self.sent,
             packets: self.sent.saturating_sub(received.packets),
             gaps: received.gaps,
             longest: received.longest,

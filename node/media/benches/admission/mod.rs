@@ -1,0 +1,71 @@
+//! Packet loss with as many transcoded Opus calls as admission control accepts.
+
+use std::time::{Duration, Instant};
+
+use strowger_media::{Codec, Engine, EngineConfig, MediaWorkload};
+
+use crate::load::{Phones, processor_time};
+use crate::{ARRIVAL_INTERVAL, Sounds, open_legs};
+
+/// The time at the limit, from the first refusal.
+const HOLD: Duration = Duration::from_secs(60);
+/// A media thread without a full core may never reach the limit.
+const CALLS_MAX: usize = 1_000;
+
+/// Measures and prints the table.
+pub fn measure(sounds: &Sounds, scale: f64) {
+    let hold = HOLD.mul_f64(scale);
+    let (engine, events) = Engine::start(EngineConfig::default()).expect("starts");
+    let drain = std::thread::spawn(move || while events.recv().is_some() {});
+    let (mut phones, mut lines, mut legs) = (Phones::new(), Vec::new(), Vec::new());
+    let mut offer_call = || {
+        let is_admitted = engine.admit(MediaWorkload::Transcoding);
+        if is_admitted {
+            let call = open_legs(
+                &engine,
+                &phones,
+                &[Codec::Opus, Codec::Pcmu],
+                sounds,
+                &mut lines,
+            );
+            engine.bridge(call[0], call[1]).expect("connects");
+            legs.extend(call);
+        }
+        phones.talk(&lines, ARRIVAL_INTERVAL);
+        is_admitted
+    };
+    assert!(
+        (0..CALLS_MAX).any(|_| !offer_call()),
+        "admission control refused no call"
+    );
+    let (before, began) = (processor_time("self", "media-"), Instant::now());
+    while began.elapsed() < hold {
+        offer_call();
+    }
+    let percent =
+        100.0 * (processor_time("self", "media-") - before).div_duration_f64(began.elapsed());
+    let missed = phones.hang_up();
+    // Loss concealment replaces packets that the engine dropped, so the phones' count alone would hide them.
+    let accepted = legs
+        .iter()
+        .map(|leg| engine.stats(*leg).expect("open").packets_received);
+    let dropped = missed.sent.saturating_sub(accepted.sum());
+    engine.stop();
+    drain.join().expect("took all events");
+    let lost = dropped.max(missed.packets);
+    let verdict = if lost == 0 { "met" } else { "MISSED" };
+    eprintln!("target {verdict}: packets lost at the admission limit: {lost}, limit 0");
+    println!(
+        "\nAt the admission limit, an Opus to G.711 call is offered every {} ms until {} s after the first refusal, and \
+         none ends.\n\n\
+         | Calls admitted | Media thread CPU, % | Packets sent | Dropped on input | Missing at the phones | Gaps | \
+         Longest gap, ms |\n|---|---|---|---|---|---|---|\n| {} | {percent:.0} | {} | {dropped} | {} | {} | {} |",
+        ARRIVAL_INTERVAL.as_millis(),
+        hold.as_secs(),
+        legs.len() / 2,
+        missed.sent,
+        missed.packets,
+        missed.gaps,
+        missed.longest.as_millis()
+    );
+}
