@@ -1,161 +1,192 @@
-//! The workload of a contact centre, beside Asterisk: calls are queued, recorded and SRTP on both legs.
+//! A contact centre in steady state, beside Asterisk: queued, recorded SRTP calls to agents with desktops.
+//!
+//! `AGENTS` sets the size, `SCALE` shortens the calls, and `SERVERS=strowger` omits the comparison.
+
+mod desktop;
+mod site;
 
 use std::fmt::Write as _;
-use std::path::Path;
+use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use strowger_media::srtp::SrtpSender;
-use strowger_media::{MasterKey, Suite};
-use strowger_tests::cluster::Cluster;
-use strowger_tests::light_talks::{Encrypt, LightTalks, Options, Pair};
-use strowger_tests::network::Network;
-use strowger_tests::phone::Login;
-use strowger_tests::poll::eventually;
+use strowger_tests::bench::{Figure, Load, ratio, record, size, withhold};
 use strowger_tests::unpacked::Unpacked;
 
-use crate::compare::server::{self, Server};
-use crate::{extension, write_users};
+use self::site::Centre;
+use crate::compare::server::Used;
+use crate::workload::{check_target, includes, scaled_seconds};
 
-const CALLS: u32 = 100;
-const TALK: Duration = Duration::from_secs(30);
-/// The shortest recording that counts as complete. `MixMonitor()` drops frames under load.
-const RECORDED: Duration = Duration::from_secs(25);
-const QUEUE: &str = "4008";
-const KEY: &[u8; 30] = b"keykeykeykeykeykeykeykeykeykey";
-const KEY_BASE64: &str = "a2V5a2V5a2V5a2V5a2V5a2V5a2V5a2V5a2V5a2V5";
+const AGENTS: u32 = 200;
+const TALK_S: u32 = 180;
+/// From a hangup to the call that replaces it. It covers the wrap-up.
+const PAUSE: Duration = Duration::from_secs(5);
+/// The step in which the comparison is scaled down, in agents.
+const STEP: usize = 10;
+/// How long each size is tried in the search for Asterisk's limit.
+const PROBE: Duration = Duration::from_secs(4);
+/// A server that relays or records less of the audio is overloaded.
+const AUDIO_PERCENT_MIN: f64 = 99.0;
+
+struct Run {
+    agents: u32,
+    /// Mean concurrent calls.
+    calls: f64,
+    /// Per second of a call.
+    used: Used,
+    relayed_percent: f64,
+    recorded_percent: f64,
+    requests_per_second: f64,
+}
+
+impl Run {
+    fn dropped_audio(&self) -> bool {
+        self.relayed_percent.min(self.recorded_percent) < AUDIO_PERCENT_MIN
+    }
+
+    fn load(&self) -> Load {
+        Load::Fixed {
+            busy: self.used.busy,
+            dropped: self.dropped_audio(),
+        }
+    }
+
+    fn row(&self, server: &str) -> String {
+        format!(
+            "| {server} | {} | {:.3} | {:.0} | {:.0} | {:.0} | {:.1} | {:.1} |\n",
+            self.agents,
+            self.used.cpu_ms / 10.0,
+            self.used.busy * 100.0,
+            self.used.memory_mib,
+            self.requests_per_second,
+            self.relayed_percent,
+            self.recorded_percent
+        )
+    }
+}
 
 /// Measures and writes the section.
 pub fn measure(text: &mut String) {
-    let package = Unpacked::new("asterisk");
+    let package = includes("asterisk")
+        .then(|| Unpacked::new("asterisk"))
+        .flatten();
     let _ = writeln!(
         text,
-        "## Queued and recorded calls with SRTP\n\n{CALLS} callers enter a queue, talk to agents for {} s and hang up. \
-         Both legs use G.711 with SDES-SRTP, signalled over UDP. The measurement covers everything from the agents' \
-         registration to the finished recordings. Strowger records in stereo, encrypted and replicated; Asterisk uses \
-         `Queue()` and `MixMonitor()` with a mono WAV file, and nearly saturates a two-core machine.\n\n\
-         | Server | % of a core per call | The same, whole machine | Total memory (PSS), MiB | Packets lost |\n\
-         |---|---|---|---|---|",
-        TALK.as_secs()
+        "## Contact centre\n\nKnown customers call a queue over a trunk, and talk for {} s. Calls are evenly staggered, \
+         and each agent gets the next one {} s after a hangup. One such cycle warms up, and the next is measured. Both \
+         legs use G.711 with SDES-SRTP, signalled over UDP. Strowger records in stereo, encrypted and replicated. Each of \
+         its agents has a client that makes the desktop's requests over plain HTTP: the event stream, the desk, inbox and \
+         directory polls, the customer's timeline, a note and an outcome. Asterisk has no desktops, and uses `Queue()` \
+         and `MixMonitor()` with a mono WAV file. The comparison is scaled down in steps of {STEP} agents until Asterisk \
+         is not saturated, and relays and records {AUDIO_PERCENT_MIN} % of the audio.\n\n\
+         | Server | Agents | % of a core per call | Machine busy, % | Memory (PSS), MiB | HTTP requests/s | \
+         Audio relayed, % | Recorded, % |\n|---|---|---|---|---|---|---|---|",
+        scaled_seconds(TALK_S).as_secs(),
+        PAUSE.as_secs()
     );
-    let own = strowger(text);
-    let _ = match package.map(|package| asterisk(text, &package)) {
-        Some(peer) => writeln!(
-            text,
-            "\nStrowger uses {:.2} of Asterisk's CPU.\n",
-            own / peer
-        ),
-        None => writeln!(text, "\nAsterisk is not available on this machine.\n"),
+    let full = strowger(text, size("AGENTS", AGENTS));
+    record(Figure::CentreCalls, full.calls);
+    record(Figure::CentreCpuPercent, full.used.cpu_ms / 10.0);
+    record(Figure::CentreMemoryMib, full.used.memory_mib);
+    let Some(peer) = package.and_then(|package| asterisk(&package, full.agents)) else {
+        withhold("no comparison with an unsaturated Asterisk");
+        return text.push('\n');
     };
-}
-
-fn strowger(text: &mut String) -> f64 {
-    let cluster = Cluster::start_with("figures.toml", write_site);
-    let api = cluster.api(1);
-    row(text, "Strowger", &Server::Strowger(cluster), &|| {
-        let recordings = api.list("/v1/recordings?limit=1000").unwrap_or_default();
-        let durations = recordings
-            .iter()
-            .filter(|one| one["ended_at"].is_string())
-            .filter_map(|one| {
-                api.get(&format!("/v1/recordings/{}", one["id"].as_str()?))
-                    .ok()
-            })
-            .filter_map(|details| details.json["length_ms"].as_u64());
-        durations
-            .filter(|ms| Duration::from_millis(*ms) >= RECORDED)
-            .count()
-    })
-}
-
-fn write_site(directory: &Path) {
-    write_users(directory);
-    let path = directory.join("figures.toml");
-    let mut site = std::fs::read_to_string(&path).expect("the fixture was copied");
-    let _ = writeln!(
-        site,
-        "secure = 'wanted'\n[[number]]\nnumber = '{QUEUE}'\ntarget = 'queue:main'\n\
-         [[queue]]\nname = 'main'\nrecord = 'always'"
-    );
-    for agent in (0..CALLS).map(extension) {
-        let _ = writeln!(
-            site,
-            "[[agent]]\nid = 'a{agent}'\nextension = '{agent}'\nqueues = ['main']\nsigned_in = true"
-        );
-    }
-    std::fs::write(path, site).expect("a temporary directory");
-}
-
-fn asterisk(text: &mut String, package: &Unpacked) -> f64 {
-    let network = Network::own();
-    let spool = tempfile::tempdir().expect("a temporary directory");
-    let asterisk = server::asterisk(package, "media_encryption = sdes\n");
-    let mut queue =
-        "[general]\nautofill = yes\n[main]\nstrategy = rrmemory\nringinuse = no\nretry = 1\n"
-            .to_owned();
-    queue.extend((0..CALLS).map(|n| format!("member => PJSIP/{}\n", extension(n))));
-    asterisk.write("queues.conf", &queue);
-    let dialplan = format!(
-        "[phones]\nexten => {QUEUE},1,MixMonitor({}/${{UNIQUEID}}.wav,b)\nsame => n,Queue(main,r)\n",
-        spool.path().display()
-    );
-    asterisk.write("extensions.conf", &dialplan);
-    for module in ["app_queue", "format_wav", "app_mixmonitor"] {
-        asterisk.command(&format!("module load {module}.so"));
-    }
-    asterisk.command("queue reload all");
-    asterisk.command("dialplan reload");
-    let server = Server::Asterisk {
-        asterisk,
-        _network: network,
+    let own = if peer.agents == full.agents {
+        full
+    } else {
+        strowger(text, peer.agents)
     };
-    row(text, "Asterisk", &server, &|| {
-        let files = std::fs::read_dir(spool.path()).expect("a temporary directory");
-        let files = files.filter_map(|file| hound::WavReader::open(file.ok()?.path()).ok());
-        files
-            .filter(|wav| u64::from(wav.duration()) >= 8_000 * RECORDED.as_secs())
-            .count()
-    })
-}
-
-/// Runs the calls, and returns the server's percent of a core per call. `recorded` counts complete recordings.
-fn row(text: &mut String, name: &str, server: &Server, recorded: &dyn Fn() -> usize) -> f64 {
-    let login = |n: u32| Login::new(&extension(n), &format!("p{}", extension(n)));
-    let pair = |n: u32| Pair {
-        server: server.address(),
-        caller: login(CALLS + n),
-        called: login(n),
-    };
-    let options = Options {
-        number: Some(QUEUE),
-        srtp: Some((KEY_BASE64, cipher)),
-    };
-    let (before, began) = (server.reading(), Instant::now());
-    let calls = LightTalks::begin_with(&(0..CALLS).map(pair).collect::<Vec<_>>(), options);
-    std::thread::sleep(TALK);
-    let (heard, memory_mib) = (
-        calls.heard(),
-        server.reading().since(&before, 1.0).memory_mib,
-    );
-    calls.end();
-    let call_seconds = f64::from(CALLS) * began.elapsed().as_secs_f64();
-    eventually(TALK, "every call is recorded", || {
-        (recorded() == CALLS as usize).then_some(())
-    });
-    let used = server.reading().since(&before, call_seconds);
-    let (percent, machine) = (used.cpu_ms / 10.0, used.machine_cpu_ms / 10.0);
+    let ratio = ratio(own.used.cpu_ms, peer.used.cpu_ms, peer.load());
+    record(Figure::CentreComparedCalls, own.calls);
+    record(Figure::CentreCpuRatio, ratio);
+    check_target("contact centre CPU, ratio to Asterisk", ratio, 0.3);
     let _ = writeln!(
         text,
-        "| {name} | {percent:.3} | {machine:.3} | {memory_mib:.0} | {} |",
-        heard.lost
+        "{}\nWith {} agents, Strowger uses {ratio:.2} of Asterisk's CPU.\n",
+        peer.row("Asterisk"),
+        peer.agents
     );
-    percent
 }
 
-fn cipher() -> Encrypt {
-    let mut stream = SrtpSender::new(&MasterKey::new(Suite::Counter80, KEY).expect("30 bytes"));
-    Box::new(move |buffer, length| {
-        stream
-            .protect_rtp(buffer, length)
-            .expect("a new RTP packet");
-    })
+fn strowger(text: &mut String, agents: u32) -> Run {
+    let run = run(Centre::strowger(agents), agents);
+    if run.dropped_audio() {
+        withhold(format!(
+            "Strowger dropped audio with {agents} agents, which understates its CPU"
+        ));
+    }
+    eprint!("{}", run.row("Strowger"));
+    text.push_str(&run.row("Strowger"));
+    run
+}
+
+/// The largest run that does not overload Asterisk.
+fn asterisk(package: &Unpacked, agents: u32) -> Option<Run> {
+    let limit = probe_limit(Centre::asterisk(package, agents), agents);
+    let sizes = (1..=limit).rev().step_by(STEP);
+    sizes
+        .map(|agents| run(Centre::asterisk(package, agents), agents))
+        .inspect(|run| eprint!("{}", run.row("Asterisk")))
+        .find(|run| !run.load().is_overloaded())
+}
+
+/// Adds calls until two successive probes find the machine saturated, and returns the size before that.
+fn probe_limit(mut centre: Centre, agents: u32) -> u32 {
+    for sustained in (0..agents).step_by(STEP) {
+        for call in (sustained..agents).take(STEP) {
+            centre.dial(call);
+        }
+        let is_saturated = |_| {
+            let before = centre.server.reading();
+            sleep(PROBE);
+            let busy = centre.server.reading().since(&before, 1.0).busy;
+            Load::Fixed {
+                busy,
+                dropped: false,
+            }
+            .is_overloaded()
+        };
+        if (0..2).all(is_saturated) {
+            return sustained;
+        }
+    }
+    agents
+}
+
+fn run(mut centre: Centre, agents: u32) -> Run {
+    let talk = scaled_seconds(TALK_S);
+    let cycle = talk + PAUSE;
+    let began = Instant::now();
+    let arrival = |call: u32| began + cycle * call / agents;
+    let (mut dialled, mut ended) = (0, 0);
+    let mut play_until = |centre: &mut Centre, until: Instant| loop {
+        let (dial, hangup) = (arrival(dialled), arrival(ended) + talk);
+        let next = dial.min(hangup).min(until);
+        sleep(next - Instant::now());
+        if next == until {
+            break;
+        } else if next == dial {
+            centre.dial(dialled);
+            dialled += 1;
+        } else {
+            centre.phones.hang_up_oldest();
+            ended += 1;
+        }
+    };
+    play_until(&mut centre, began + cycle);
+    let before = centre.server.start_measurement("contact centre");
+    centre.phones.heard();
+    let (requests, window) = (centre.requests(), Instant::now());
+    play_until(&mut centre, window + cycle);
+    let (heard, seconds) = (centre.phones.heard(), window.elapsed().as_secs_f64());
+    let calls = f64::from(agents) * talk.div_duration_f64(cycle);
+    Run {
+        agents,
+        calls,
+        used: centre.server.reading().since(&before, calls * seconds),
+        // A call has 100 packets per second.
+        relayed_percent: heard.packets as f64 / (calls * seconds),
+        requests_per_second: (centre.requests() - requests) as f64 / seconds,
+        recorded_percent: 100.0 * centre.finish(ended).div_duration_f64(talk * ended),
+    }
 }

@@ -1,17 +1,20 @@
-//! How long talking phones hear nothing when the node between them dies or falls silent,
-//! measured from a capture at the phones.
+//! The audio gap when the node that carries the calls fails, from a packet capture at the phones.
+//!
+//! `ROUNDS="recorded address killed,plain power"` selects the rows whose names contain all words of an entry. `PAIRS`
+//! sets the repetitions, and `TALKS` the calls.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;
-use std::process::Command;
 use std::time::{Duration, Instant, SystemTime};
 
 use serde_json::Value;
-use strowger_tests::agent_calls::quantile;
 use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
 use strowger_tests::apart::{Apart, moving, phones, phones_at, service};
-use strowger_tests::audio_gap::RtpCapture;
+use strowger_tests::audio_gap::{RtpCapture, Stream};
 use strowger_tests::baresip::{Account, Baresip};
+use strowger_tests::bench::{
+    Figure, Guarded, maximum, median, percentile, record, setting, size, withhold,
+};
 use strowger_tests::cluster::node_number;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::eventually;
@@ -19,10 +22,14 @@ use strowger_tests::rtp::Light;
 use strowger_tests::talks::Talks;
 use strowger_tests::usage;
 
+use crate::workload::{SRTP, check_target};
+
 /// Calls between phones of our own, two ends each.
 const CALLS: usize = 200;
+/// Rounds pooled for recorded calls: a p99 needs 1,000 streams.
+const REPETITIONS: usize = 3;
 /// Pairs of baresip. They show that calls of real phones last, and send no sound here.
-const PAIRS: u8 = 5;
+const BARESIP_CALLS: u8 = 5;
 /// The port of the device that is called.
 const DEVICE_PORT: u16 = 6_060;
 const SOON: Duration = Duration::from_secs(30);
@@ -45,12 +52,42 @@ enum Mode {
     Reinvite,
 }
 
-/// The way in which a node ends.
-#[derive(Clone, Copy)]
-enum Fault {
+#[derive(Clone, Copy, PartialEq)]
+enum Media {
+    RecordedSrtp,
+    Plain,
+}
+
+/// How a node fails.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Fault {
     Killed,
     NoPower,
     Stopped,
+}
+
+impl Fault {
+    /// Returns the time of the fault.
+    pub fn inject(self, cluster: &mut Apart, node: u8) -> Instant {
+        match self {
+            Self::Killed => cluster.kill_process(node),
+            Self::NoPower => cluster.pull_plug(node),
+            Self::Stopped => {
+                cluster.freeze(node);
+                Instant::now()
+            }
+        }
+    }
+
+    /// Brings the node back, and waits for the failback.
+    pub fn repair(self, cluster: &mut Apart, node: u8) {
+        match self {
+            Self::Killed => cluster.run(node),
+            Self::NoPower => cluster.plug_in(node),
+            Self::Stopped => cluster.thaw(node),
+        }
+        cluster.wait_at_home();
+    }
 }
 
 /// The node to which it happens.
@@ -60,58 +97,71 @@ enum Victim {
     Leader,
 }
 
-/// The rounds that are to be measured, if not all: `ROUNDS="address follower killed,reinvite power"`. A
-/// round is measured once for each entry whose words are all in its name.
-pub fn rounds() -> Option<String> {
-    std::env::var("ROUNDS").ok()
+/// The result of one fault.
+struct Round {
+    busy_percent: f64,
+    streams: Vec<Stream>,
+    moments: [Option<f64>; 4],
 }
 
-/// The number of calls. With chosen rounds, `TALKS` may name fewer.
 fn calls() -> usize {
-    let asked = rounds().and_then(|_| std::env::var("TALKS").ok());
-    asked.map_or(CALLS, |text| {
-        CALLS.min(text.parse().expect("TALKS is a number"))
-    })
+    CALLS.min(size("TALKS", CALLS))
 }
 
-/// How often a round is to be measured.
-fn times(mode: Mode, what: &str) -> usize {
-    let name = format!("{} {what}", name_of(mode));
-    let fits = |entry: &&str| entry.split_whitespace().all(|word| name.contains(word));
-    rounds().map_or(1, |rounds| rounds.split(',').filter(fits).count())
+fn is_selected(row: &str) -> bool {
+    let fits = |entry: &str| entry.split_whitespace().all(|word| row.contains(word));
+    setting("ROUNDS").is_none_or(|entries| entries.split(',').any(fits))
 }
 
-/// Measures and writes the tables.
+/// Measures and writes the table.
 pub fn measure(text: &mut String) {
     let _ = write!(
         text,
         "## Audio gap at failover\n\nThree nodes and the phones run in four bridged network namespaces. The failing \
-         node carries {} calls with audio, plus {PAIRS} baresip calls without. The phones' RTP thread has raised \
+         node carries {} G.711 calls, plus {BARESIP_CALLS} baresip calls without audio. The phones' RTP thread has raised \
          priority, since real phones have their own CPUs. The gap of a stream is its longest interval between two RTP \
          packets, captured at the phones from {} s before the fault to {} s after it. A lossless stream shows 20 ms. \
-         The eBPF relay keeps forwarding briefly after the process has gone.\n\n\
-         | Failover mode | Fault | CPU % before | Streams | Gap p50, ms | p90 | p99 | Max | Detected | \
+         Recorded calls use SDES-SRTP on both legs, every packet must decrypt to the other phone's audio, and a row pools \
+         {} faults. Plain calls use the eBPF relay, which keeps forwarding briefly after the process has gone.\n\n\
+         | Calls | Failover mode | Fault | CPU % before | Streams | Gap p50, ms | p90 | p99 | Max | Detected | \
          Declared down | Applied | Bridged | Half restored |\n|{}\n",
         calls(),
         BEFORE.as_secs(),
         AFTER.as_secs(),
-        "---|".repeat(13),
+        size("PAIRS", REPETITIONS),
+        "---|".repeat(14),
     );
-    for mode in [Mode::Address, Mode::Reinvite] {
-        let chosen = ROUNDS.into_iter();
-        let chosen = chosen.flat_map(|one| std::iter::repeat_n(one, times(mode, one.0)));
-        let mut chosen = chosen.peekable();
-        if chosen.peek().is_none() {
-            continue;
-        }
-        let Some(mut cluster) = Apart::start(site(mode).text(), &passwords()) else {
-            text.push_str("| – | not measured: no network namespaces here |\n");
-            return;
-        };
-        for (what, victim, fault) in chosen {
-            round(text, &mut cluster, mode, what, victim, fault);
+    let mut headlines = Vec::new();
+    for (media_name, media, repetitions) in [
+        ("recorded SRTP", Media::RecordedSrtp, REPETITIONS),
+        ("plain", Media::Plain, 1),
+    ] {
+        for (mode_name, mode) in [("address", Mode::Address), ("reinvite", Mode::Reinvite)] {
+            for (fault_name, victim, fault) in ROUNDS {
+                let name = format!("{media_name} | {mode_name} | {fault_name}");
+                if !is_selected(&name) {
+                    continue;
+                }
+                let Some(mut cluster) = Apart::start(site(mode, media).text(), &passwords()) else {
+                    return;
+                };
+                let rounds = (0..size("PAIRS", repetitions))
+                    .map(|_| round(&mut cluster, mode, media, victim, fault));
+                let p99 = write_row(text, &name, &rounds.collect::<Vec<_>>());
+                if (media, fault) == (Media::RecordedSrtp, Fault::Killed) {
+                    check_target(
+                        &format!("audio gap p99, {mode_name} failover, {fault_name}, ms"),
+                        p99,
+                        100.0,
+                    );
+                }
+                if (media, mode) == (Media::RecordedSrtp, Mode::Address) {
+                    headlines.push((fault, p99));
+                }
+            }
         }
     }
+    record_figures(&headlines);
     text.push_str(
         "\nThe last five columns are milliseconds after the fault: a survivor detects the exit; the leader proposes \
          `NodeDown`; the first new owner applies it; all calls are bridged and their re-INVITEs sent; half of the \
@@ -119,29 +169,61 @@ pub fn measure(text: &mut String) {
     );
 }
 
-fn name_of(mode: Mode) -> &'static str {
-    match mode {
-        Mode::Address => "address",
-        Mode::Reinvite => "reinvite",
+fn record_figures(p99s: &[(Fault, Guarded)]) {
+    record(Figure::FailoverCalls, calls() as f64);
+    for (figure, fault) in [
+        (Figure::KillGapP99Ms, Fault::Killed),
+        (Figure::PowerLossGapP99Ms, Fault::NoPower),
+    ] {
+        let rows = p99s.iter().filter(|row| row.0 == fault).map(|row| row.1);
+        let worst = rows.reduce(|one, other| one.zip_with(other, f64::max));
+        record(figure, worst.unwrap_or(Guarded::Undefined));
     }
 }
 
-fn site(mode: Mode) -> Site {
+/// Returns the p99 gap.
+fn write_row(text: &mut String, name: &str, rounds: &[Round]) -> Guarded {
+    let streams = rounds.iter().flat_map(|round| &round.streams);
+    let (gaps, restored): (Vec<f64>, Vec<f64>) = streams
+        .map(|stream| (stream.pause_ms, stream.back_ms))
+        .unzip();
+    let [p50, p90, p99] = [50, 90, 99].map(|percent| percentile(&gaps, percent));
+    let busy: Vec<f64> = rounds.iter().map(|round| round.busy_percent).collect();
+    let moments = [0, 1, 2, 3].map(|index| {
+        let times: Vec<f64> = rounds
+            .iter()
+            .filter_map(|round| round.moments[index])
+            .collect();
+        format!("{:.0}", Guarded::from(median(&times)))
+    });
+    let _ = writeln!(
+        text,
+        "| {name} | {:.0} | {} | {p50:.0} | {p90:.0} | {p99:.0} | {:.0} | {} | {:.0} |",
+        median(&busy),
+        gaps.len(),
+        maximum(&gaps),
+        moments.join(" | "),
+        percentile(&restored, 50),
+    );
+    p99
+}
+
+fn site(mode: Mode, media: Media) -> Site {
     let (takeover, at): (_, fn(u8) -> SocketAddr) = match mode {
         Mode::Address => (Takeover::Address, moving),
         Mode::Reinvite => (Takeover::Reinvite, service),
     };
-    Site::new(takeover, (1..=3).map(at)).device("3001-3200", (phones(), DEVICE_PORT).into())
+    let (caller_keys, callee_keys) = match media {
+        Media::RecordedSrtp => ("secure = 'wanted'", "secure = 'wanted'\nrecord = 'always'"),
+        Media::Plain => ("", ""),
+    };
+    Site::new(takeover, (1..=3).map(at))
+        .and(caller_keys)
+        .device("3001-3200", (phones(), DEVICE_PORT).into())
+        .and(callee_keys)
 }
 
-fn round(
-    text: &mut String,
-    cluster: &mut Apart,
-    mode: Mode,
-    what: &str,
-    victim: Victim,
-    fault: Fault,
-) {
+fn round(cluster: &mut Apart, mode: Mode, media: Media, victim: Victim, fault: Fault) -> Round {
     let leader = cluster.leader();
     let victim = match victim {
         Victim::Leader => leader,
@@ -155,33 +237,26 @@ fn round(
             .expect("each node holds an address"),
     };
     let records = cluster.any_api().cdrs().map_or(0, |rows| rows.len());
-    let callers = ["1001", "1002", "1003"];
-    let light = Light::start();
-    let callers = callers.map(|user| Phone::new(phones(), user, &secret(user), 440));
-    let callers = callers.map(|phone| phone.served_by(&light));
-    let device = Phone::at((phones(), DEVICE_PORT).into(), "all", "", 620).served_by(&light);
-    let talks = Talks::begin(server, callers.into(), device, 3_001, calls());
-    let mut pairs: Vec<(Baresip, Baresip)> = Vec::new();
-    for pair in 0..PAIRS {
-        pairs.push(talk(cluster, server, pair));
-    }
-    // Only the phones' network, and only packets of the size of audio.
-    let capture = RtpCapture::start("bridge", "udp and dst net 127.73.0.96/27 and len = 214");
-    let busy = busy_during(BEFORE);
-    let killed = match fault {
-        Fault::Killed => cluster.kill_process(victim),
-        Fault::NoPower => cluster.pull_plug(victim),
-        Fault::Stopped => {
-            cluster.freeze(victim);
-            Instant::now()
-        }
+    let (light, frame_bytes, recorded) = match media {
+        Media::RecordedSrtp => (Light::with_srtp(SRTP), 224, calls()),
+        Media::Plain => (Light::start(), 214, 0),
     };
+    let talks = start_calls(server, &light);
+    let mut pairs: Vec<_> = (0..BARESIP_CALLS)
+        .map(|pair| talk(cluster, server, pair))
+        .collect();
+    assert_recording(cluster, victim, recorded);
+    // Only the phones' network, and only packets of the size of audio.
+    let filter = format!("udp and dst net 127.73.0.96/27 and len = {frame_bytes}");
+    let capture = RtpCapture::start("bridge", &filter);
+    let busy_percent = busy_during(BEFORE);
+    let killed = fault.inject(cluster, victim);
     let wall = SystemTime::now() - killed.elapsed();
     std::thread::sleep(AFTER.saturating_sub(killed.elapsed()));
     let wall = wall.duration_since(SystemTime::UNIX_EPOCH);
     let wall = wall.expect("after 1970").as_secs_f64();
     let streams = capture.finish(wall);
-    let moments = moments(cluster, victim, wall).join(" | ");
+    let moments = moments(cluster, victim, wall);
     assert!(streams.len() >= 2 * calls(), "{} streams", streams.len());
     for (one, other) in &mut pairs {
         one.hang_up();
@@ -191,34 +266,48 @@ fn round(
         );
     }
     talks.gaps();
-    talks.end();
-    match fault {
-        Fault::Killed => cluster.run(victim),
-        Fault::NoPower => cluster.plug_in(victim),
-        Fault::Stopped => cluster.thaw(victim),
+    let corrupt: u64 = talks
+        .ends
+        .iter()
+        .map(|end| end.audio().counts().corrupt)
+        .sum();
+    if corrupt > 0 {
+        withhold(format!(
+            "{corrupt} SRTP packets were corrupt, so the capture understates the gap"
+        ));
     }
-    cluster.wait_at_home();
-    let made = calls() + usize::from(PAIRS);
+    assert_recording(cluster, victim % 3 + 1, recorded);
+    talks.end();
+    fault.repair(cluster, victim);
+    let made = calls() + usize::from(BARESIP_CALLS);
     let rows = eventually(SOON, "each call has its record", || {
         let rows = cluster.any_api().cdrs();
         rows.filter(|rows| rows.len() >= records + made)
     });
     assert_eq!(rows.len(), records + made, "one record for each call");
     assert!(rows.iter().all(|row| row["disposition"] == "answered"));
+    Round {
+        busy_percent,
+        streams: streams.into_values().collect(),
+        moments,
+    }
+}
 
-    let pauses: Vec<f64> = streams.values().map(|stream| stream.pause_ms).collect();
-    let back: Vec<f64> = streams.values().map(|stream| stream.back_ms).collect();
-    let _ = writeln!(
-        text,
-        "| {} | {what} | {busy:.0} | {} | {:.0} | {:.0} | {:.0} | {:.0} | {moments} | {:.0} |",
-        name_of(mode),
-        pauses.len(),
-        quantile(&pauses, 0.5),
-        quantile(&pauses, 0.9),
-        quantile(&pauses, 0.99),
-        quantile(&pauses, 1.0),
-        quantile(&back, 0.5),
-    );
+fn start_calls(server: SocketAddr, light: &Light) -> Talks {
+    let callers = ["1001", "1002", "1003"]
+        .map(|user| Phone::new(phones(), user, &secret(user), 440).served_by(light));
+    let device = Phone::at((phones(), DEVICE_PORT).into(), "all", "", 620).served_by(light);
+    Talks::begin(server, callers.into(), device, 3_001, calls())
+}
+
+fn assert_recording(cluster: &Apart, node: u8, calls: usize) {
+    eventually(SOON, &format!("{calls} calls are being recorded"), || {
+        let recordings = cluster
+            .api(node)
+            .list(&format!("/v1/recordings?last={CALLS}"))?;
+        let running = recordings.iter().filter(|one| one["ended_at"].is_null());
+        (running.count() == calls).then_some(())
+    });
 }
 
 /// Two baresip phones that talk through `server`.
@@ -280,8 +369,8 @@ fn busy_during(time: Duration) -> f64 {
 }
 
 /// When the other nodes noticed the death, proposed it, applied it, and had connected the talks, in ms
-/// after `killed`, from their logs; a dash if the logs do not say.
-fn moments(cluster: &Apart, victim: u8, killed: f64) -> [String; 4] {
+/// after `killed`, from their logs.
+fn moments(cluster: &Apart, victim: u8, killed: f64) -> [Option<f64>; 4] {
     let others = cluster.numbers().filter(|number| *number != victim);
     let events: Vec<Value> = others.flat_map(|number| cluster.log(number)).collect();
     // Each with the time at which it was logged, and at which its work began.
@@ -296,21 +385,16 @@ fn moments(cluster: &Apart, victim: u8, killed: f64) -> [String; 4] {
     };
     let first = |message| said(message).map(|(_, began)| began).reduce(f64::min);
     let last = |message| said(message).map(|(at, _)| at).reduce(f64::max);
-    let moments = [
+    [
         first("peer crash confirmed"),
         first("declaring a node down"),
         first("calls failed over to this node"),
         last("calls failed over to this node"),
-    ];
-    moments.map(|ms| ms.map_or("–".to_owned(), |ms| format!("{ms:.0}")))
+    ]
 }
 
 /// Seconds since 1970 of an RFC 3339 time.
 fn after_1970(text: &Value) -> Option<f64> {
-    let (code, out, _) = strowger_tests::programs::run(
-        Command::new("date")
-            .args(["-u", "+%s.%N", "-d"])
-            .arg(text.as_str()?),
-    );
-    (code == 0).then(|| out.trim().parse().ok())?
+    let time: jiff::Timestamp = text.as_str()?.parse().ok()?;
+    Some(time.as_duration().as_secs_f64())
 }

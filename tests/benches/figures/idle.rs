@@ -1,56 +1,172 @@
-//! The CPU of an idle cluster with 500 agents, beside the build in `STROWGER_FROM_DIR` if there is one.
+//! The CPU of an idle cluster with 500 agents, and the failure detection that it pays for, beside the baseline build.
+//!
+//! `WORK` selects `cpu` or `detection`, `PAIRS` sets the repetitions of each fault, and `SCALE` the duration.
 
 use std::fmt::Write as _;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, UdpSocket};
 use std::path::Path;
-use std::time::Duration;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
-use strowger_tests::cluster::Cluster;
+use strowger_tests::apart::site::{Site, Takeover};
+use strowger_tests::apart::{Apart, moving, phones};
+use strowger_tests::bench::{baseline, median, size};
+use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::Phone;
+use strowger_tests::poll::eventually;
 use strowger_tests::programs;
 
+use crate::compare::server::Server;
+use crate::gap::Fault;
+use crate::workload::{check_target, includes, scaled_seconds, selected};
+
+const AGENTS: usize = 500;
 /// Covers the work after a start, and the first round of probes.
-const WARM_UP: Duration = Duration::from_secs(35);
-const MEASURED: Duration = Duration::from_secs(60);
+const WARM_UP_S: u32 = 35;
+const MEASURED_S: u32 = 60;
+const ROUNDS: usize = 3;
+/// Idle time before each fault.
+const QUIET: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// A figure's name and value.
+type Row = (&'static str, f64);
 
 /// Measures and writes the section.
 pub fn measure(text: &mut String) {
-    let from = std::env::var_os("STROWGER_FROM_DIR").filter(|folder| !folder.is_empty());
-    // Each cluster has its own network namespace, so both run at once and see the same noise.
-    let baseline = from.map(|folder| std::thread::spawn(move || load(Path::new(&folder))));
-    let (percent, probes) = load(&programs::folder());
-    let _ = write!(
-        text,
-        "## Idle cluster\n\nThree nodes, 500 signed-in agents and no calls, over one minute: {percent:.2} % of a \
-         core in total, with {probes:.0} OPTIONS probes a second."
-    );
-    if let Some(baseline) = baseline {
-        let (before, probes) = baseline.join().expect("the baseline runs");
-        let name = std::env::var("FROM").unwrap_or_else(|_| "the baseline".to_owned());
-        let _ = write!(
-            text,
-            " That is {:.2} of {name} ({before:.2} %, {probes:.0} probes).",
-            percent / before
-        );
+    let work = selected("WORK", &["cpu", "detection"].map(|name| (name, name)));
+    let mut builds = vec![("Strowger".to_owned(), programs::folder())];
+    builds.extend(baseline().filter(|_| includes("from")));
+    let mut columns: Vec<Vec<Row>> = vec![Vec::new(); builds.len()];
+    if work.contains(&"cpu") {
+        // Each cluster has its own network namespace, so both run at once and see the same noise.
+        std::thread::scope(|scope| {
+            for ((name, programs), column) in builds.iter().zip(&mut columns) {
+                scope.spawn(|| column.extend(cpu(name, programs)));
+            }
+        });
+        if let [own, old] = &columns[..] {
+            check_target("idle CPU, ratio to the baseline", own[0].1 / old[0].1, 0.6);
+        }
     }
-    text.push_str("\n\n");
+    if work.contains(&"detection") {
+        for ((_, programs), column) in builds.iter().zip(&mut columns) {
+            column.extend(detection(programs));
+        }
+    }
+    let names: Vec<&str> = builds.iter().map(|(name, _)| name.as_str()).collect();
+    let _ = writeln!(
+        text,
+        "## Idle cluster\n\nThree nodes have {AGENTS} signed-in agents and no calls. CPU is measured over {} s. A \
+         follower's failure counts as detected when the leader's API reports it (median of {}), and that of all phones \
+         when no agent is ready any more.\n\n| Measure | {} |\n|---|{}",
+        scaled_seconds(MEASURED_S).as_secs(),
+        size("PAIRS", ROUNDS),
+        names.join(" | "),
+        "---|".repeat(names.len())
+    );
+    for (row, (name, own)) in columns[0].iter().enumerate() {
+        let decimals = if *own < 20.0 { 2 } else { 0 };
+        let _ = write!(text, "| {name} | {own:.decimals$} |");
+        for (_, old) in columns[1..].iter().map(|column| column[row]) {
+            let _ = write!(text, " {old:.decimals$} ({:.2}) |", own / old);
+        }
+        text.push('\n');
+    }
+    text.push('\n');
 }
 
-/// Percent of one core, and probes per second.
-fn load(programs: &Path) -> (f64, f64) {
-    let cluster = Cluster::start_from(programs, "idle.toml", |_| Vec::new());
-    let phones = Phone::at(
+fn cpu(build: &str, programs: &Path) -> [Row; 2] {
+    let server = Server::Strowger(Cluster::start_from(programs, "idle.toml", |_| Vec::new()));
+    let device = Phone::at(
         SocketAddr::from(([127, 0, 0, 60], 6_060)),
         "agents",
         "",
         440,
     );
-    std::thread::sleep(WARM_UP);
-    let (cpu_ms, probes) = (cluster.cpu_ms(), phones.options_seen());
-    std::thread::sleep(MEASURED);
-    let seconds = MEASURED.as_secs_f64();
-    (
-        (cluster.cpu_ms() - cpu_ms) / seconds / 10.0,
-        (phones.options_seen() - probes) as f64 / seconds,
-    )
+    sleep(scaled_seconds(WARM_UP_S));
+    let (before, probes) = (server.start_measurement(build), device.options_seen());
+    let window = scaled_seconds(MEASURED_S);
+    sleep(window);
+    let seconds = window.as_secs_f64();
+    [
+        (
+            "CPU, % of a core",
+            server.reading().since(&before, seconds).cpu_ms / 10.0,
+        ),
+        (
+            "OPTIONS probes per second",
+            (device.options_seen() - probes) as f64 / seconds,
+        ),
+    ]
+}
+
+fn detection(programs: &Path) -> Vec<Row> {
+    let address = SocketAddr::new(phones(), 6_060);
+    let site = Site::new(Takeover::Address, (1..=3).map(moving)).and(&format!(
+        "[[queue]]\nname = 'main'\n[[agent]]\nrange = 's001-s{AGENTS}'\ncontact = 'sip:{{id}}@{address}'\n\
+         queues = ['main']\nsigned_in = true"
+    ));
+    let Some(mut cluster) = Apart::start_programs(programs, 3, site.text(), "") else {
+        return Vec::new();
+    };
+    let device = Phone::at(address, "agents", "", 440);
+    let mut rows = Vec::new();
+    for (name, fault) in [
+        ("Killed node detected, ms", Fault::Killed),
+        ("Power loss detected, ms", Fault::NoPower),
+        ("Stopped process detected, ms", Fault::Stopped),
+    ] {
+        let times = (0..size("PAIRS", ROUNDS)).map(|_| node_detection_ms(&mut cluster, fault));
+        rows.push((name, median(&times.collect::<Vec<_>>())));
+    }
+    let wait_for_ready = |count: usize| {
+        eventually(TIMEOUT, &format!("{count} agents are ready"), || {
+            let agents = cluster.any_api().list("/v1/agents")?;
+            (agents
+                .iter()
+                .filter(|agent| agent["state"] == "ready")
+                .count()
+                == count)
+                .then_some(())
+        });
+    };
+    sleep(QUIET);
+    wait_for_ready(AGENTS);
+    drop(device);
+    // An unplugged phone sends no ICMP error, unlike a closed port.
+    let _silent = eventually(TIMEOUT, "the phone is closed", || {
+        UdpSocket::bind(address).ok()
+    });
+    let unplugged = Instant::now();
+    wait_for_ready(0);
+    rows.push((
+        "Unplugged phones detected, s",
+        unplugged.elapsed().as_secs_f64(),
+    ));
+    rows
+}
+
+fn node_detection_ms(cluster: &mut Apart, fault: Fault) -> f64 {
+    let leader = cluster.leader();
+    let (api, victim) = (cluster.api(leader), leader % 3 + 1);
+    sleep(QUIET);
+    let failed = fault.inject(cluster, victim);
+    let is_down = |node: &serde_json::Value| {
+        node_number(&node["id"]) == Some(victim.into()) && node["state"] == "down"
+    };
+    // `eventually` polls too coarsely.
+    while !api
+        .list("/v1/nodes")
+        .is_some_and(|nodes| nodes.iter().any(is_down))
+    {
+        assert!(
+            failed.elapsed() < TIMEOUT,
+            "node {victim} is not declared down"
+        );
+        sleep(Duration::from_millis(2));
+    }
+    let elapsed = failed.elapsed();
+    fault.repair(cluster, victim);
+    elapsed.as_secs_f64() * 1_000.0
 }

@@ -20,8 +20,10 @@ mod pacing;
 mod queue;
 mod rehearse;
 mod runner;
+mod scale;
 mod sites;
 mod takeover;
+mod workload;
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -41,11 +43,12 @@ type Part = (&'static str, u64, fn(&mut String));
 
 const PARTS: &[Part] = &[
     ("compare", 30, compare::measure),
-    ("centre", 22, centre::measure),
+    ("centre", 28, centre::measure),
+    ("scale", 12, scale::measure),
     ("capacity", 4, capacity::measure),
     ("chat", 11, chat::measure),
     ("bots", 1, bots::measure),
-    ("gap", 18, gap::measure),
+    ("gap", 22, gap::measure),
     ("sites", 6, sites::measure),
     ("takeover", 2, takeover::measure),
     ("queue", 2, queue::measure),

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use strowger_tests::asterisk::Asterisk;
+use strowger_tests::bench::{setting, withhold};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::kamailio::Kamailio;
 use strowger_tests::network::Network;
@@ -15,6 +16,7 @@ use strowger_tests::programs::{fixture, run};
 use strowger_tests::unpacked::Unpacked;
 use strowger_tests::usage;
 
+use crate::workload::includes;
 use crate::{REGISTRATIONS, extension, write_users};
 
 /// The address of a peer, as `machines/figures.cfg` has it.
@@ -27,15 +29,8 @@ pub enum Subject {
     /// Three nodes with the programs in this folder.
     Strowger(PathBuf),
     Asterisk(Unpacked),
+    /// With rtpengine.
     Kamailio(Unpacked),
-    KamailioWithRtpengine(Unpacked),
-}
-
-/// Counting allocations takes time, so a turn does either that or measures time.
-#[derive(Clone, Copy)]
-pub enum Allocations {
-    Counted,
-    Ignored,
 }
 
 /// A running subject, ended when dropped.
@@ -47,7 +42,7 @@ pub enum Server {
     },
     Kamailio {
         kamailio: Kamailio,
-        rtpengine: Option<Rtpengine>,
+        rtpengine: Rtpengine,
         _folder: tempfile::TempDir,
         _network: Network,
     },
@@ -58,6 +53,7 @@ pub struct Rtpengine(Child);
 
 /// The counters of a server at one moment. NaN stands for one that it does not have.
 pub struct Reading {
+    at: Instant,
     memory_mib: f64,
     cpu_ms: f64,
     machine_cpu_ms: f64,
@@ -75,79 +71,98 @@ pub struct Used {
     pub cpu_ms: f64,
     /// That of the whole machine, with the phones and the kernel.
     pub machine_cpu_ms: f64,
+    /// Utilisation of all cores, from 0 to 1.
+    pub busy: f64,
     pub switches: f64,
     pub syncs: f64,
     pub allocations: f64,
 }
 
 impl Subject {
-    /// The peers that can be had on this machine, and the names of the others.
-    pub fn peers() -> (Vec<Self>, Vec<&'static str>) {
-        let (mut peers, mut missing) = (Vec::new(), Vec::new());
-        match Unpacked::new("asterisk") {
-            Some(package) => peers.push(Self::Asterisk(package)),
-            None => missing.push("Asterisk"),
+    /// The selected peers with their names. A missing one keeps the section off the page.
+    pub fn peers() -> Vec<(&'static str, Self)> {
+        let mut peers = Vec::new();
+        if includes("asterisk") {
+            peers.extend(
+                Unpacked::new("asterisk").map(|package| ("Asterisk", Self::Asterisk(package))),
+            );
         }
-        let has_rtpengine = Command::new("rtpengine").arg("--version").output().is_ok();
-        match Unpacked::of_release("kamailio-tls-modules", "bookworm") {
-            Some(package) if has_rtpengine => peers.push(Self::KamailioWithRtpengine(package)),
-            Some(package) => peers.push(Self::Kamailio(package)),
-            None => missing.push("Kamailio"),
+        if includes("kamailio") && Command::new("rtpengine").arg("--version").output().is_ok() {
+            let package = Unpacked::of_release("kamailio-tls-modules", "bookworm");
+            peers.extend(package.map(|package| ("Kamailio + rtpengine", Self::Kamailio(package))));
         }
-        missing.extend((!has_rtpengine).then_some("rtpengine"));
-        (peers, missing)
-    }
-
-    pub fn name(&self) -> String {
-        let name = match self {
-            Self::Strowger(_) => "Strowger",
-            Self::Asterisk(_) => "Asterisk",
-            Self::Kamailio(_) => "Kamailio",
-            Self::KamailioWithRtpengine(_) => "Kamailio + rtpengine",
-        };
-        name.to_owned()
-    }
-
-    /// False if the sound of its calls goes from phone to phone.
-    pub fn relays(&self) -> bool {
-        !matches!(self, Self::Kamailio(_))
+        if peers.len() < 2 {
+            withhold("the comparison needs Asterisk, Kamailio and rtpengine");
+        }
+        peers
     }
 
     /// Starts it in a new network, which is that of this thread from now on.
-    pub fn start(&self, allocations: Allocations) -> Server {
+    pub fn start(&self) -> Server {
         match self {
             Self::Strowger(programs) => {
                 Server::Strowger(Cluster::start_from(programs, "figures.toml", |folder| {
                     write_users(folder);
-                    match allocations {
-                        Allocations::Counted => vec![("MALLOC_CONF".into(), MALLOC_CONF.into())],
-                        Allocations::Ignored => Vec::new(),
-                    }
+                    Vec::from_iter(
+                        has_counters().then(|| ("MALLOC_CONF".into(), MALLOC_CONF.into())),
+                    )
                 }))
             }
             Self::Asterisk(package) => Server::Asterisk {
                 _network: Network::own(),
-                asterisk: asterisk(package, ""),
+                asterisk: asterisk(package, REGISTRATIONS, "", ""),
             },
-            Self::Kamailio(package) => kamailio(package, Network::own(), None),
-            Self::KamailioWithRtpengine(package) => {
-                kamailio(package, Network::own(), Some(Rtpengine::start()))
-            }
+            Self::Kamailio(package) => kamailio(package, Network::own(), Rtpengine::start()),
         }
     }
 }
 
 impl Server {
     pub fn address(&self) -> SocketAddr {
+        self.balanced_address(0)
+    }
+
+    /// The address for the `n`th phone or call, round-robin over the service addresses.
+    pub fn balanced_address(&self, n: u32) -> SocketAddr {
         match self {
-            Self::Strowger(cluster) => cluster.service(0),
+            Self::Strowger(cluster) => cluster.service(n as usize % cluster.sip().len()),
             Self::Asterisk { .. } | Self::Kamailio { .. } => PEER,
         }
     }
 
+    /// Takes the first reading, and prints the process ids for a profiler.
+    pub fn start_measurement(&self, label: &str) -> Reading {
+        eprintln!("measuring {label}: pids {}", self.processes().join(","));
+        self.reading()
+    }
+
     pub fn reading(&self) -> Reading {
-        let processes = match self {
-            Self::Strowger(cluster) => return reading_of(cluster),
+        let processes = self.processes();
+        let mut reading = Reading {
+            at: Instant::now(),
+            cpu_ms: processes.iter().map(usage::cpu_ms).sum(),
+            machine_cpu_ms: usage::machine_cpu_ms(),
+            memory_mib: processes.iter().map(usage::proportional_mib).sum(),
+            switches: None,
+            syncs: f64::NAN,
+            allocations: f64::NAN,
+        };
+        if let Self::Strowger(cluster) = self
+            && has_counters()
+        {
+            let sum = |of: &dyn Fn(u64) -> Option<f64>| {
+                (1..=3).map(of).sum::<Option<f64>>().unwrap_or(f64::NAN)
+            };
+            reading.switches = Some(processes.iter().flat_map(usage::switches).collect());
+            reading.syncs = sum(&|node| cluster.api(node).metric("strowger_raft_syncs_total", &[]));
+            reading.allocations = sum(&|node| allocations(cluster, node));
+        }
+        reading
+    }
+
+    fn processes(&self) -> Vec<String> {
+        match self {
+            Self::Strowger(cluster) => (1..=3).map(|node| cluster.pid(node).to_string()).collect(),
             Self::Asterisk { asterisk, .. } => vec![asterisk.process().to_string()],
             Self::Kamailio {
                 kamailio,
@@ -156,19 +171,11 @@ impl Server {
             } => {
                 let first = kamailio.process().to_string();
                 let (_, workers, _) = run(Command::new("pgrep").args(["-P", &first]));
-                let relay = rtpengine.iter().map(|one| one.0.id().to_string());
                 let workers = workers.lines().map(str::to_owned);
-                workers.chain([first]).chain(relay).collect()
+                workers
+                    .chain([first, rtpengine.0.id().to_string()])
+                    .collect()
             }
-        };
-        Reading {
-            memory_mib: processes.iter().map(usage::proportional_mib).sum(),
-            cpu_ms: processes.iter().map(usage::cpu_ms).sum(),
-            machine_cpu_ms: usage::machine_cpu_ms(),
-            // Asterisk has threads for each call, whose counts are gone with the call.
-            switches: None,
-            syncs: f64::NAN,
-            allocations: f64::NAN,
         }
     }
 }
@@ -181,7 +188,10 @@ impl Reading {
             let more = |(thread, sum): (&String, &f64)| sum - before.get(thread).unwrap_or(&0.0);
             now.iter().map(more).sum()
         });
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let available_ms = (self.at - before.at).as_secs_f64() * 1_000.0 * cores as f64;
         Used {
+            busy: (self.machine_cpu_ms - before.machine_cpu_ms) / available_ms,
             memory_mib: self.memory_mib,
             cpu_ms: (self.cpu_ms - before.cpu_ms) / count,
             machine_cpu_ms: (self.machine_cpu_ms - before.machine_cpu_ms) / count,
@@ -222,19 +232,9 @@ impl Drop for Rtpengine {
     }
 }
 
-fn reading_of(cluster: &Cluster) -> Reading {
-    let syncs = |node| cluster.api(node).metric("strowger_raft_syncs_total", &[]);
-    let sum =
-        |of: &dyn Fn(u64) -> Option<f64>| (1..=3).map(of).sum::<Option<f64>>().unwrap_or(f64::NAN);
-    let switches = (1..=3).flat_map(|node| usage::switches(cluster.pid(node)));
-    Reading {
-        memory_mib: sum(&|node| Some(usage::proportional_mib(cluster.pid(node)))),
-        cpu_ms: cluster.cpu_ms(),
-        machine_cpu_ms: usage::machine_cpu_ms(),
-        switches: Some(switches.collect()),
-        syncs: sum(&syncs),
-        allocations: sum(&|node| allocations(cluster, node)),
-    }
+/// `COUNTERS=1` adds context switches, syncs and allocations, which cost CPU to collect.
+fn has_counters() -> bool {
+    setting("COUNTERS").is_some()
 }
 
 /// The column `nrequests` in the last sums that jemalloc has printed.
@@ -245,13 +245,10 @@ fn allocations(cluster: &Cluster, node: u64) -> Option<f64> {
     sums.split_whitespace().nth(5)?.parse().ok()
 }
 
-fn kamailio(package: &Unpacked, network: Network, rtpengine: Option<Rtpengine>) -> Server {
+fn kamailio(package: &Unpacked, network: Network, rtpengine: Rtpengine) -> Server {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let text = std::fs::read_to_string(fixture("machines/figures.cfg"));
-    let mut text = text.expect("the repository has it");
-    if rtpengine.is_some() {
-        text = text.replacen('\n', "\n#!define RTPENGINE\n", 1);
-    }
+    let text = text.expect("the repository has it");
     std::fs::write(folder.path().join("proxy.cfg"), text).expect("a temporary folder");
     Server::Kamailio {
         kamailio: Kamailio::start_as_written(package, folder.path(), PEER),
@@ -261,9 +258,9 @@ fn kamailio(package: &Unpacked, network: Network, rtpengine: Option<Rtpengine>) 
     }
 }
 
-/// Asterisk tuned for throughput, with `options` added to every endpoint.
-pub fn asterisk(package: &Unpacked, options: &str) -> Asterisk {
-    let phones = (0..REGISTRATIONS).map(extension).map(|own| {
+/// Asterisk tuned for throughput, with `options` added to every endpoint and `trunks` to `pjsip.conf`.
+pub fn asterisk(package: &Unpacked, extensions: u32, options: &str, trunks: &str) -> Asterisk {
+    let phones = (0..extensions).map(extension).map(|own| {
         format!(
             "[{own}]\ntype = endpoint\ncontext = phones\nallow = ulaw\ndirect_media = no\nauth = {own}\naors = {own}\n\
              {options}[{own}]\ntype = auth\nusername = {own}\npassword = p{own}\n\
@@ -273,8 +270,8 @@ pub fn asterisk(package: &Unpacked, options: &str) -> Asterisk {
     let phones = format!(
         "[system]\ntype = system\nthreadpool_initial_size = 20\nthreadpool_max_size = 100\n\
          [global]\ntype = global\ntaskprocessor_overload_trigger = none\n\
-         endpoint_identifier_order = username\nmwi_disable_initial_unsolicited = yes\n\
-         [udp]\ntype = transport\nprotocol = udp\nbind = {PEER}\n{}",
+         endpoint_identifier_order = username,ip\nmwi_disable_initial_unsolicited = yes\n\
+         [udp]\ntype = transport\nprotocol = udp\nbind = {PEER}\n{trunks}{}",
         phones.collect::<String>()
     );
     let files = [

@@ -1,31 +1,27 @@
-//! The table of the comparison: a column for each subject, and a row for each work and resource.
+//! The results of the comparison: a column for each server, and a row for each workload and measure.
 
 use std::fmt::Write as _;
 
-use strowger_tests::agent_calls::quantile;
+use strowger_tests::bench::{Figure, Guarded, Load, median, percentile, ratio, record};
 
 use super::server::Subject;
-use super::{Cost, LOW_RATE, TALKS, TOGETHER, Turn};
-use crate::CALL_RATE;
+use super::{Cost, RELAYED_CALLS, STEADY_S, TOGETHER, Workload};
+use crate::workload::{check_target, scaled};
 
-/// The position of the talk in a [`Turn`].
-const TALK: usize = 4;
-
-/// A subject with its measurements.
+/// A server with its measurements.
 pub struct Column {
     pub name: String,
     pub subject: Subject,
-    pub turns: Vec<Turn>,
-    /// The turn in which allocations were counted.
-    pub counted: Option<Turn>,
+    pub runs: Vec<(Workload, Cost)>,
 }
 
-#[derive(Clone, Copy)]
-enum Figure {
+#[derive(Clone, Copy, PartialEq)]
+enum Measure {
     Cpu,
     MachineCpu,
-    PerSecond,
-    Latency,
+    Utilisation,
+    Rate,
+    Setup,
     Memory,
     Switches,
     Syncs,
@@ -38,148 +34,197 @@ impl Column {
         Self {
             name,
             subject,
-            turns: Vec::new(),
-            counted: None,
+            runs: Vec::new(),
         }
     }
 
-    /// The figure of a work, once for each turn that has measured it. Failures are one sum over all turns.
-    fn values(&self, work: usize, figure: Figure) -> Vec<f64> {
-        if work == TALK && !self.subject.relays() {
-            return Vec::new();
-        }
-        let timed = |of: fn(&Cost) -> f64| self.turns.iter().map(move |turn| of(&turn[work]));
-        match figure {
-            Figure::Cpu if work == TALK => timed(|cost| cost.each.cpu_ms / 10.0).collect(),
-            Figure::Cpu => timed(|cost| cost.each.cpu_ms).collect(),
-            Figure::MachineCpu => timed(|cost| cost.each.machine_cpu_ms / 10.0).collect(),
-            Figure::PerSecond => timed(|cost| cost.per_second).collect(),
-            Figure::Latency => timed(|cost| cost.latency_ms).collect(),
-            Figure::Memory => timed(|cost| cost.each.memory_mib).collect(),
-            Figure::Switches => timed(|cost| cost.each.switches).collect(),
-            Figure::Syncs => timed(|cost| cost.each.syncs).collect(),
-            Figure::Allocations => {
-                let counted = self.counted.iter();
-                counted.map(|turn| turn[work].each.allocations).collect()
+    fn costs(&self, workload: Workload) -> impl Iterator<Item = &Cost> {
+        let runs = self.runs.iter().filter(move |run| run.0 == workload);
+        runs.map(|(_, cost)| cost)
+    }
+
+    fn median(&self, workload: Workload, of: fn(&Cost) -> f64) -> f64 {
+        median(&self.costs(workload).map(of).collect::<Vec<_>>())
+    }
+
+    fn value(&self, workload: Workload, measure: Measure) -> Guarded {
+        let costs = self.costs(workload);
+        let of: fn(&Cost) -> f64 = match measure {
+            Measure::Cpu if workload == Workload::Relay => |cost| cost.each.cpu_ms / 10.0,
+            Measure::Cpu => |cost| cost.each.cpu_ms,
+            Measure::MachineCpu => |cost| cost.each.machine_cpu_ms / 10.0,
+            Measure::Utilisation => |cost| cost.each.cpu_ms * cost.per_second / 10.0,
+            Measure::Rate => |cost| cost.per_second,
+            Measure::Memory => |cost| cost.each.memory_mib,
+            Measure::Switches => |cost| cost.each.switches,
+            Measure::Syncs => |cost| cost.each.syncs,
+            Measure::Allocations => |cost| cost.each.allocations,
+            Measure::Setup => {
+                let samples = costs.flat_map(|cost| &cost.setup_ms);
+                return percentile(&samples.copied().collect::<Vec<_>>(), 50);
             }
-            Figure::Failed => vec![timed(|cost| cost.failed).sum()],
-        }
+            Measure::Failed => return (costs.map(|cost| cost.failed).sum::<u64>() as f64).into(),
+        };
+        self.median(workload, of).into()
+    }
+
+    fn ratio_to(&self, peer: &Self, workload: Workload, measure: Measure) -> Guarded {
+        let load = match workload {
+            Workload::Register | Workload::Saturation => Load::Saturation,
+            Workload::Steady(_) | Workload::Relay => Load::Fixed {
+                busy: peer.median(workload, |cost| cost.each.busy),
+                dropped: peer.costs(workload).any(|cost| cost.failed > 0),
+            },
+        };
+        ratio(
+            self.value(workload, measure),
+            peer.value(workload, measure),
+            load,
+        )
     }
 }
 
-/// Writes the section. The last of `builds` is the one with which all others are compared.
-pub fn write(text: &mut String, builds: &[Column], peers: &[Column], missing: &[&str]) {
-    let (now, old) = builds.split_last().expect("these programs are measured");
+/// Writes the section. The first column is the build under test.
+pub fn write(text: &mut String, columns: &[Column], workloads: &[Workload], rounds: usize) {
+    let (own, others) = columns.split_first().expect("this build is measured");
+    let names: Vec<&str> = columns.iter().map(|column| column.name.as_str()).collect();
     let _ = writeln!(
         text,
         "## Comparison with Asterisk and Kamailio\n\nThe same phones call each server, and every REGISTER and INVITE \
          is challenged. Asterisk runs with a minimal module set, without CDR, CEL or AMI, with pre-started thread \
          pools and native RTP bridging. Kamailio is a stateful proxy with in-memory registrations, and rtpengine runs \
-         in user space. Neither peer replicates anything. At saturation the server is pinned to one core, and SIPp \
-         keeps {TOGETHER} transactions in flight from the other. Only relayed calls have audio (G.711). Linux charges \
+         in user space. Neither peer replicates anything. Only relayed calls have audio (G.711). Linux charges \
          the eBPF relay's work to the sender, so compare the whole machine there.\n\n\
-         Strowger's figures are medians of {} runs, the peers' are single runs. Parentheses give Strowger divided by \
-         that column, in **bold** where Strowger is behind. Under load, Strowger batches commits for up to 30 ms, \
-         which trades setup time for CPU. At low load, heartbeats dominate its CPU. SIPp measures \
-         time in steps of 4 ms.\n",
-        now.turns.len()
+         Setup time runs from the authenticated request to its 200. At saturation the server is pinned to one core, and \
+         SIPp keeps {TOGETHER} transactions in flight from the other, timing them in steps of 4 ms. Fixed rates run for \
+         {} s, with kernel receive timestamps and a callee that answers at once; their CPU includes the idle load.\n\n\
+         The servers take turns, and restart for each workload. Figures are medians of {rounds} rounds; setup times and \
+         failures are pooled. Parentheses give Strowger divided by that column, in **bold** where Strowger is behind.\n\n\
+         | Workload | Measure | {} |\n|---|---|{}",
+        scaled(STEADY_S),
+        names.join(" | "),
+        "---|".repeat(columns.len())
     );
-    let others: Vec<&Column> = old.iter().chain(peers).collect();
-    let names: String = others
-        .iter()
-        .map(|one| format!(" {} |", one.name))
-        .collect();
-    let rule = "---|".repeat(others.len());
-    let _ = writeln!(
-        text,
-        "| Workload | Measure | Strowger |{names}\n|---|---|---|{rule}"
-    );
-    let works = [
-        "REGISTER at saturation".to_owned(),
-        "call at saturation".to_owned(),
-        format!("call at {CALL_RATE} calls/s"),
-        format!("call at {LOW_RATE} calls/s"),
-        format!("relayed call, one of {TALKS}"),
-    ];
-    for (work, mut title) in works.into_iter().enumerate() {
-        for &(name, figure) in figures(work) {
-            let is_internal = matches!(
-                figure,
-                Figure::Switches | Figure::Syncs | Figure::Allocations
-            );
-            let is_fixed_rate = work > 1 && matches!(figure, Figure::PerSecond);
-            if is_fixed_rate || (is_internal && old.is_empty()) {
+    for &workload in workloads {
+        let mut title = title(workload);
+        for (name, measure) in measures(workload) {
+            let value = own.value(workload, measure);
+            if value == Guarded::Undefined {
                 continue;
             }
-            let own = now.values(work, figure);
-            let title = std::mem::take(&mut title);
-            let _ = write!(text, "| {title} | {name} | {} |", shown(median(&own)));
-            for other in &others {
-                let _ = write!(
-                    text,
-                    " {} |",
-                    cell(&own, &other.values(work, figure), figure)
-                );
+            let _ = write!(
+                text,
+                "| {} | {name} | {} |",
+                std::mem::take(&mut title),
+                rounded(value)
+            );
+            for other in others {
+                let _ = write!(text, " {} |", cell(own, other, workload, measure));
             }
             text.push('\n');
         }
     }
     text.push('\n');
-    for name in missing {
-        let _ = writeln!(text, "{name} is not available on this machine.\n");
+    record_figures(own, others);
+    for other in others {
+        check_targets(own, other, workloads);
     }
 }
 
-fn figures(work: usize) -> &'static [(&'static str, Figure)] {
-    const SIGNALLING: [(&str, Figure); 7] = [
-        ("CPU ms", Figure::Cpu),
-        ("context switches", Figure::Switches),
-        ("syncs", Figure::Syncs),
-        ("allocations", Figure::Allocations),
-        ("per second", Figure::PerSecond),
-        ("setup time p50, ms", Figure::Latency),
-        ("failed", Figure::Failed),
-    ];
-    const SOUND: [(&str, Figure); 5] = [
-        ("% of a core, in the server's processes", Figure::Cpu),
-        ("% of a core, on the whole machine", Figure::MachineCpu),
-        ("context switches per second", Figure::Switches),
-        ("total memory (PSS), MiB", Figure::Memory),
-        ("packets lost", Figure::Failed),
-    ];
-    if work == TALK { &SOUND } else { &SIGNALLING }
+fn record_figures(own: &Column, others: &[Column]) {
+    let (saturation, low) = (Workload::Saturation, Workload::Steady(10));
+    record(
+        Figure::SaturationCallRate,
+        own.value(saturation, Measure::Rate),
+    );
+    record(Figure::SetupMs, own.value(low, Measure::Setup));
+    if let Some(asterisk) = others
+        .iter()
+        .find(|other| matches!(other.subject, Subject::Asterisk(_)))
+    {
+        record(
+            Figure::SaturationCpuRatio,
+            own.ratio_to(asterisk, saturation, Measure::Cpu),
+        );
+        record(
+            Figure::LowLoadCpuRatio,
+            own.ratio_to(asterisk, low, Measure::Cpu),
+        );
+        record(Figure::AsteriskSetupMs, asterisk.value(low, Measure::Setup));
+    }
 }
 
-/// The figure of another subject, and the ratio of ours to it.
-fn cell(own: &[f64], other: &[f64], figure: Figure) -> String {
-    let ratio = if own.len() == other.len() {
-        let pairs = own.iter().zip(other).map(|(own, other)| own / other);
-        median(&pairs.collect::<Vec<_>>())
-    } else {
-        median(own) / median(other)
+fn check_targets(own: &Column, other: &Column, workloads: &[Workload]) {
+    let is_asterisk = matches!(other.subject, Subject::Asterisk(_));
+    for &workload in workloads {
+        for (name, measure) in measures(workload) {
+            let limit = match (is_asterisk, workload, measure) {
+                (true, Workload::Steady(_), Measure::Setup) => 2.0,
+                (true, Workload::Steady(10..), Measure::Cpu)
+                | (true, Workload::Relay, Measure::Memory)
+                | (false, Workload::Saturation, Measure::Cpu) => 1.0,
+                _ => continue,
+            };
+            let name = format!("{}, {name}, ratio to {}", title(workload), other.name);
+            check_target(&name, own.ratio_to(other, workload, measure), limit);
+        }
+    }
+}
+
+pub fn title(workload: Workload) -> String {
+    match workload {
+        Workload::Register => "REGISTER at saturation".to_owned(),
+        Workload::Saturation => "call at saturation".to_owned(),
+        Workload::Steady(rate) => format!("call at {rate} calls/s"),
+        Workload::Relay => format!("relayed call, one of {RELAYED_CALLS}"),
+    }
+}
+
+fn measures(workload: Workload) -> Vec<(&'static str, Measure)> {
+    let mut measures = match workload {
+        Workload::Relay => vec![
+            ("% of a core, in the server's processes", Measure::Cpu),
+            ("% of a core, on the whole machine", Measure::MachineCpu),
+            ("total memory (PSS), MiB", Measure::Memory),
+            ("packets lost", Measure::Failed),
+        ],
+        Workload::Register | Workload::Saturation | Workload::Steady(_) => vec![
+            ("CPU ms", Measure::Cpu),
+            ("per second", Measure::Rate),
+            ("server CPU, %", Measure::Utilisation),
+            ("setup time p50, ms", Measure::Setup),
+            ("failed", Measure::Failed),
+        ],
     };
-    let value = shown(median(other));
-    if ratio.is_finite() && !matches!(figure, Figure::Failed) {
-        let is_behind = (ratio > 1.0) != matches!(figure, Figure::PerSecond);
-        let bold = if is_behind { "**" } else { "" };
-        return format!("{value} ({bold}{ratio:.2}{bold})");
+    measures.extend([
+        ("context switches", Measure::Switches),
+        ("syncs", Measure::Syncs),
+        ("allocations", Measure::Allocations),
+    ]);
+    measures
+}
+
+/// Another server's figure, and the ratio of ours to it.
+fn cell(own: &Column, other: &Column, workload: Workload, measure: Measure) -> String {
+    let value = rounded(other.value(workload, measure));
+    match own.ratio_to(other, workload, measure) {
+        _ if matches!(measure, Measure::Failed | Measure::Utilisation) => value,
+        Guarded::Value(ratio) if (ratio > 1.0) != (measure == Measure::Rate) => {
+            format!("{value} (**{ratio:.2}**)")
+        }
+        Guarded::Value(ratio) => format!("{value} ({ratio:.2})"),
+        Guarded::Saturated => format!("{value} (saturated)"),
+        Guarded::TooFewSamples(_) | Guarded::Undefined => value,
     }
-    value
 }
 
-/// With an even number of values, the mean of the two in the middle.
-fn median(values: &[f64]) -> f64 {
-    (quantile(values, 0.499) + quantile(values, 0.5)) / 2.0
-}
-
-/// About three digits.
-fn shown(value: f64) -> String {
-    let decimals = match value {
-        _ if value.is_nan() => return "–".to_owned(),
-        _ if value >= 100.0 || value.fract() == 0.0 => 0,
-        _ if value >= 10.0 => 1,
-        _ if value >= 1.0 => 2,
+/// About three significant digits.
+fn rounded(result: Guarded) -> String {
+    let decimals = match result.value().unwrap_or_default() {
+        value if value >= 100.0 || value.fract() == 0.0 => 0,
+        10.0.. => 1,
+        1.0.. => 2,
         _ => 3,
     };
-    format!("{value:.decimals$}")
+    format!("{result:.decimals$}")
 }

@@ -1,0 +1,232 @@
+//! The same queued calls on a large site and on a tenth of it, and the delay that `site set` causes them.
+//!
+//! `WORK` selects among [`SITES`], `PAIRS` sets the rounds, and `SCALE` the duration and the number of edits.
+
+use std::fmt::Write as _;
+use std::ops::Range;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use strowger_tests::bench::{Figure, maximum, median, percentile, record, size};
+use strowger_tests::cluster::Cluster;
+use strowger_tests::light_talks::timed::{self, Setup};
+use strowger_tests::light_talks::{Pair, SIP};
+use strowger_tests::phone::Login;
+use strowger_tests::programs;
+
+use crate::CALL_RATE;
+use crate::compare::server::Server;
+use crate::workload::{check_target, customer, scaled, selected, trunk};
+
+const AGENTS_PER_QUEUE: u32 = 10;
+const ROUNDS: usize = 3;
+const WARM_UP_S: u32 = 5;
+const MEASURED_S: u32 = 20;
+const TALK: Duration = Duration::from_secs(1);
+/// Per round.
+const EDITS: u32 = 3;
+const EDIT_INTERVAL_S: u32 = 6;
+/// Followers and actors still react to an edit after its command has returned.
+const AFTERMATH: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, PartialEq)]
+struct Site {
+    queues: u32,
+    /// Whether the agents' phones get OPTIONS at the default interval.
+    qualifies: bool,
+}
+
+const SMALL: Site = Site {
+    queues: 30,
+    qualifies: false,
+};
+const LARGE: Site = Site {
+    queues: 300,
+    qualifies: false,
+};
+const SITES: [(&str, Site); 4] = [
+    ("small", SMALL),
+    ("large", LARGE),
+    (
+        "small-qualify",
+        Site {
+            qualifies: true,
+            ..SMALL
+        },
+    ),
+    (
+        "large-qualify",
+        Site {
+            qualifies: true,
+            ..LARGE
+        },
+    ),
+];
+
+#[derive(Default)]
+struct Samples {
+    cpu_ms: Vec<f64>,
+    memory_mib: Vec<f64>,
+    setup_ms: Vec<f64>,
+    edit_ms: Vec<f64>,
+    setup_during_edit_ms: Vec<f64>,
+    /// Of as many calls without an edit.
+    control_setup_ms: Vec<f64>,
+}
+
+/// Measures and writes the section.
+pub fn measure(text: &mut String) {
+    let rounds = size("PAIRS", ROUNDS);
+    let sites = selected("WORK", &SITES).into_iter();
+    let mut results: Vec<_> = sites.map(|site| (site, Samples::default())).collect();
+    for _ in 0..rounds {
+        for (site, samples) in &mut results {
+            run(*site, samples);
+        }
+    }
+    let _ = writeln!(
+        text,
+        "## Site size\n\nEach agent is in two queues. One-second calls without audio arrive over a trunk at {CALL_RATE} \
+         per second, spread over all queues and nodes. CPU is the median of {rounds} rounds of {} s, and includes the \
+         idle load. In each round, `strowger site set` then changes a queue's ring time {} times. The delay is the \
+         longest setup time during an edit or the second after it, minus the undisturbed median; the control is the same \
+         for as many calls without an edit.\n\n\
+         | Agents | Queues | Phone qualify | CPU per call, ms | Ratio to a tenth | Memory (PSS), MiB | Setup p50, ms | \
+         `site set`, ms | Delay, ms | Control, ms |\n|{}",
+        scaled(MEASURED_S),
+        scaled(EDITS),
+        "---|".repeat(10)
+    );
+    for (site, samples) in &results {
+        let tenth = Site {
+            queues: site.queues / 10,
+            ..*site
+        };
+        let tenth = results.iter().find(|(other, _)| *other == tenth);
+        write_row(text, *site, samples, tenth.map(|(_, samples)| samples));
+    }
+    text.push('\n');
+}
+
+fn write_row(text: &mut String, site: Site, samples: &Samples, tenth: Option<&Samples>) {
+    let (agents, qualify) = (
+        site.queues * AGENTS_PER_QUEUE,
+        if site.qualifies { "default" } else { "off" },
+    );
+    let (cpu_ms, memory_mib) = (median(&samples.cpu_ms), median(&samples.memory_mib));
+    let ratio = tenth.map(|tenth| cpu_ms / median(&tenth.cpu_ms));
+    let setup = percentile(&samples.setup_ms, 50);
+    let [delay, control] = [&samples.setup_during_edit_ms, &samples.control_setup_ms]
+        .map(|times| setup.zip_with(maximum(times).into(), |usual, longest| longest - usual));
+    let _ = writeln!(
+        text,
+        "| {agents} | {} | {qualify} | {cpu_ms:.2} | {} | {memory_mib:.0} | {setup:.1} | {:.0} | {delay:.0} | {control:.0} |",
+        site.queues,
+        ratio.map_or("–".to_owned(), |ratio| format!("{ratio:.2}")),
+        median(&samples.edit_ms)
+    );
+    if site.queues == LARGE.queues {
+        check_target(
+            &format!("CPU per call, qualify {qualify}, ratio to a tenth"),
+            ratio.unwrap_or(f64::NAN),
+            1.2,
+        );
+        check_target(
+            &format!("delay by `site set`, qualify {qualify}, ms"),
+            delay,
+            50.0,
+        );
+    }
+    if site == LARGE {
+        record(Figure::ScaleAgents, f64::from(agents));
+        record(Figure::ScaleMemoryMib, memory_mib);
+    }
+}
+
+fn run(site: Site, samples: &mut Samples) {
+    let cluster = Cluster::start_with("scale.toml", |directory| {
+        std::fs::write(directory.join("scale.toml"), site_file(site))
+            .expect("a temporary directory");
+    });
+    let edit = |n| {
+        let mut command = cluster.client();
+        command.args(["site", "set", &format!("queue.q001.ring_s={}", 31 + n % 2)]);
+        command
+    };
+    let edits: Vec<_> = (0..scaled(EDITS)).map(edit).collect();
+    let server = Server::Strowger(cluster);
+    let mut callers = (0..).map(|n| Pair {
+        server: server.balanced_address(n),
+        caller: customer(n),
+        called: Login::new(&format!("4{:03}", n % site.queues + 1), ""),
+    });
+    let mut call_for = |seconds: u32| {
+        let pairs: Vec<Pair> = callers
+            .by_ref()
+            .take((seconds * CALL_RATE) as usize)
+            .collect();
+        let setups = timed::run(&pairs, CALL_RATE, TALK);
+        (pairs.len() - setups.len(), setups)
+    };
+    // Calls may fail here, until the phones have answered their first OPTIONS.
+    call_for(WARM_UP_S);
+    let before = server.start_measurement(&format!("{} queues", site.queues));
+    let (failed, undisturbed) = call_for(scaled(MEASURED_S));
+    assert_eq!(failed, 0, "calls failed");
+    let used = server.reading().since(&before, undisturbed.len() as f64);
+    samples.cpu_ms.push(used.cpu_ms);
+    samples.memory_mib.push(used.memory_mib);
+    samples.setup_ms.extend(undisturbed.iter().map(Setup::ms));
+    let mut control = undisturbed.iter().rev().map(Setup::ms);
+    for command in edits {
+        let editing = std::thread::spawn(move || run_edit(command));
+        let (failed, setups) = call_for(EDIT_INTERVAL_S);
+        assert_eq!(failed, 0, "calls failed during `site set`");
+        let Range { start, end } = editing.join().expect("the edit succeeds");
+        assert!(
+            setups.iter().any(|call| call.invited > end + AFTERMATH),
+            "`site set` outlasted the calls"
+        );
+        for call in setups
+            .iter()
+            .filter(|call| call.connected >= start && call.invited <= end + AFTERMATH)
+        {
+            samples.setup_during_edit_ms.push(call.ms());
+            samples.control_setup_ms.extend(control.next());
+        }
+        samples.edit_ms.push((end - start).as_secs_f64() * 1_000.0);
+    }
+}
+
+/// Runs the command once the first calls are ending.
+fn run_edit(mut command: std::process::Command) -> Range<Instant> {
+    sleep(TALK);
+    let began = Instant::now();
+    let (code, _, error) = programs::run(&mut command);
+    assert_eq!(code, 0, "site set: {error}");
+    began..Instant::now()
+}
+
+fn site_file(site: Site) -> String {
+    let (common, _) = include_str!("../../sites/queue_figures.toml")
+        .split_once("[[number]]")
+        .expect("a number");
+    let mut text = format!("{common}{}", trunk());
+    let qualify = if site.qualifies { "" } else { "qualify_s = 0" };
+    for n in 1..=site.queues {
+        let next = n % site.queues + 1;
+        let _ = writeln!(
+            text,
+            "[[queue]]\nname = 'q{n:03}'\nwrap_s = 2\n[[number]]\nnumber = '4{n:03}'\ntarget = 'queue:q{n:03}'"
+        );
+        // A `range` would make the file, which every edit parses, far shorter than a real one.
+        for agent in 0..AGENTS_PER_QUEUE {
+            let _ = writeln!(
+                text,
+                "[[agent]]\nid = 'a{n}x{agent}'\ncontact = 'sip:a{n}x{agent}@{SIP}'\n\
+                 queues = ['q{n:03}', 'q{next:03}']\nteam = 't{n}'\nsigned_in = true\n{qualify}"
+            );
+        }
+    }
+    text
+}
