@@ -4,7 +4,7 @@
 SHELL := /bin/bash
 .DEFAULT_GOAL := build
 .PHONY: build demo package test test-long sim sim-bugs decisions chaos soak upgrade bench bench-audio bench-history show
-.PHONY: lint standalone doc licenses check screenshots fixtures golden fuzz fuzz-api test-build
+.PHONY: lint standalone doc licenses check screenshots fixtures golden fuzz fuzz-api test-build test-install
 
 # Release builds link RocksDB from source, statically; debug builds may use the prebuilt library.
 RUN := packaging/setup.sh run
@@ -73,6 +73,11 @@ test-long-core test-long-sim: test-long-%:
 test-long-load: test-long-%:
 	$(BUILD)
 	STROWGER_BIN_DIR="$(RELEASE)" $(DEV) $(TESTS) --workspace --test exchange --no-capture $(OF_PART)
+
+# Installs HEAD with `cargo install --git`, deletes the sources and places a call. It compiles everything, even RocksDB.
+test-install:
+	@packaging/setup.sh test
+	$(DEV) $(TESTS) --workspace --test exchange --no-capture --ignored-by 'make test-install'
 
 # Coverage-guided fuzzing of our parsers, for FUZZ_S seconds each. ONLY names directories of tests/fuzz/corpus.
 FUZZ_S ?= 300

@@ -25,6 +25,7 @@ mod call_controls;
 mod call_data;
 mod callback;
 mod cards;
+mod cargo_install;
 mod carrier;
 mod carrier_interop;
 mod case_actions;
