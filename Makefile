@@ -128,8 +128,8 @@ chaos:
 	$(if $(SEED),SEED=$(SEED)) FAULTS=$(FAULTS) STROWGER_BIN_DIR="$(RELEASE)" \
 	    $(DEV) $(TESTS) --workspace --test exchange --no-capture --ignored-by 'make chaos'
 
-# A node dies every minute for MINUTES under calls; what the node that lives through it holds
-# afterwards is what it held before.
+# Every channel, a campaign and continuous backup for MINUTES, with a node kill each minute. Checks for lost
+# and duplicated contacts, restores the backup, and from MINUTES=30 checks the surviving node for leaks.
 MINUTES ?= 60
 soak:
 	@packaging/setup.sh test

@@ -22,14 +22,19 @@ pub struct Visitor {
 impl Visitor {
     /// Visitor `number`, connected to the node at `base`.
     pub fn new(base: &str, number: usize) -> Self {
-        let mut visitor = Self {
+        let mut visitor = Self::disconnected(number);
+        visitor.connect(base).expect("the chat admits the visitor");
+        visitor
+    }
+
+    /// Visitor `number`, before [`Visitor::connect`].
+    pub fn disconnected(number: usize) -> Self {
+        Self {
             secret: format!("{number:032}"),
             socket: None,
             messages: Vec::new(),
             status: Value::Null,
-        };
-        visitor.connect(base).expect("the chat admits the visitor");
-        visitor
+        }
     }
 
     /// Reconnects, and reads the missed messages. `None` if that fails.

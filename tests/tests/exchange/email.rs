@@ -5,7 +5,7 @@ mod complaint;
 mod content;
 mod desktop;
 mod existing;
-mod provider;
+pub mod provider;
 mod recipients;
 mod restore;
 mod triage;
@@ -53,7 +53,7 @@ pub(super) fn configure(cluster: &Cluster, sections: &str) {
 }
 
 /// The Message-ID is derived from the first line of `text`.
-fn mail(from: &str, headers: &str, text: &str) -> String {
+pub(super) fn mail(from: &str, headers: &str, text: &str) -> String {
     let id = text.lines().next().unwrap_or_default().replace(' ', "-");
     format!(
         "From: {from}@example.org\nSubject: =?UTF-8?B?6K6i5Y2V?=\nMessage-ID: <{id}@example.org>\n{headers}\n{text}\n"

@@ -27,14 +27,14 @@ impl Drop for Process {
 }
 
 /// `tests/fixtures/smsc.mjs`.
-struct Smsc {
-    port: String,
+pub(super) struct Smsc {
+    pub(super) port: String,
     control: Api,
     _process: Process,
 }
 
 impl Smsc {
-    fn start(module: &str) -> Self {
+    pub(super) fn start(module: &str) -> Self {
         let mut node = Command::new("node");
         node.arg(programs::fixture("fixtures/smsc.mjs")).arg(module);
         let mut process = Process(
@@ -56,7 +56,7 @@ impl Smsc {
     }
 
     /// True if the PDU was acknowledged.
-    fn offer(&self, user: &str, from: &str, mut pdu: Value) -> bool {
+    pub(super) fn offer(&self, user: &str, from: &str, mut pdu: Value) -> bool {
         (pdu["user"], pdu["from"]) = (json!(user), json!(from.trim_start_matches('+')));
         self.control
             .post("/deliver", &pdu)
@@ -83,7 +83,7 @@ impl Smsc {
     }
 }
 
-fn install(counterpart: &str) -> String {
+pub(super) fn install(counterpart: &str) -> String {
     let (code, out, error) = programs::run(
         Command::new(programs::repository().join("packaging/setup.sh")).arg(counterpart),
     );

@@ -56,6 +56,8 @@ pub struct Served {
     /// True if the caller heard an agent, and the call was not cut off.
     pub well: bool,
     pub what: String,
+    /// The start and end of the call.
+    pub span: [Instant; 2],
 }
 
 /// The totals of a run.
@@ -442,8 +444,14 @@ fn call_the_queue(
             Some(_) => String::new(),
         };
         call.hang_up();
+        let span = [call.view().began, Instant::now()];
         let mut sums = lock(sums);
-        sums.served.push(Served { from, well, what });
+        sums.served.push(Served {
+            from,
+            well,
+            what,
+            span,
+        });
         drop(sums);
         std::thread::sleep(Duration::from_millis(dice.between(100, 800)));
     }

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::net::TcpStream;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -42,13 +42,19 @@ impl Provider {
     pub fn start_on(cluster: fn(&str) -> Cluster) -> (Cluster, Self) {
         succeed(Command::new(programs::repository().join("packaging/setup.sh")).arg("imap"));
         let cluster = cluster("basic.toml");
+        let provider = Self::listen(&cluster.site_folder(), "127.0.0.1");
+        (cluster, provider)
+    }
+
+    /// Starts the servers on 127.0.0.1, with a certificate for `ip`. Writes `mail.pem` and `mail.secret` to `site`.
+    pub fn listen(site: &Path, ip: &str) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
-        self_signed(directory.path(), "mail", "IP:127.0.0.1");
+        self_signed(directory.path(), "mail", &format!("IP:{ip}"));
         let template = programs::fixture("fixtures/dovecot.conf");
         succeed(
             shell(directory.path(), PREPARE)
                 .env("TEMPLATE", template)
-                .env("SITE", cluster.site_folder()),
+                .env("SITE", site),
         );
         let script = format!(
             "python3 '{}'",
@@ -62,7 +68,7 @@ impl Provider {
             delivered: AtomicU32::new(0),
         };
         provider.start_imap();
-        (cluster, provider)
+        provider
     }
 
     pub fn start_imap(&mut self) {

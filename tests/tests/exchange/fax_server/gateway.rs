@@ -1,6 +1,6 @@
 //! A scripted fax gateway for one call. It uses our own modem, so it tests the signalling, not T.30.
 
-use std::net::{SocketAddr, UdpSocket};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::os::unix::net::UnixDatagram;
 use std::time::{Duration, Instant};
 
@@ -41,9 +41,11 @@ pub struct Gateway {
 impl Gateway {
     /// The far end of the trunk at `127.0.0.host`.
     pub fn new(host: u8, server: SocketAddr) -> Self {
-        let bind = |port| {
-            UdpSocket::bind(SocketAddr::from(([127, 0, 0, host], port))).expect("a free port")
-        };
+        Self::at([127, 0, 0, host].into(), server)
+    }
+
+    pub fn at(ip: IpAddr, server: SocketAddr) -> Self {
+        let bind = |port| UdpSocket::bind((ip, port)).expect("a free port");
         let (sip, rtp) = (bind(5060), bind(0));
         rtp.set_nonblocking(true).expect("a socket");
         sip.set_read_timeout(Some(FRAME * FRAMES_MAX))

@@ -1,0 +1,191 @@
+//! Leak checks on the survivor.
+//!
+//! Three bounded caches take hours to fill and would hide a leak: the store's, the SIP traces and SQLite's page cache.
+//! The heap without them must be flat twice: as a trend under load, which also finds what is freed only when traffic
+//! stops, and between the idle periods after the warm-up and at the end, which also finds a single step.
+
+use std::fmt;
+use std::fs;
+use std::time::{Duration, Instant};
+
+use strowger_tests::agent_calls::quantile;
+use strowger_tests::apart::Apart;
+use strowger_tests::poll::eventually;
+
+use super::SURVIVOR;
+use super::workload::TIMEOUT;
+
+const MIB: f64 = 1_048_576.0;
+/// The heap's growth after the warm-up. The store's gauge omits the unused part of each memtable's 1 MiB arena block,
+/// which limits the resolution. In an hour's run, this is under 1 KiB per call, or per conversation.
+const HEAP_GROWTH_MIB_MAX: f64 = 4.0;
+/// Pooled connections come and go. A leak of one task or socket per kill exceeds this.
+const HANDLE_GROWTH_MAX: f64 = 10.0;
+/// The growth of resident memory beyond the allocated bytes, as a share of them: fragmentation, or leaked mappings.
+const OVERHEAD_GROWTH_MAX: f64 = 0.1;
+/// Legs are released after 64 · T1, and idle connections within this time.
+const SETTLING_TIME: Duration = Duration::from_secs(90);
+const IDLE_SAMPLING_TIME: Duration = Duration::from_secs(20);
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(2);
+/// SQLite's 16 MiB cache holds about this many pages of 4 KiB with their headers.
+const CACHED_PAGES_MAX: u32 = 3_970;
+/// jemalloc's size class for such a page.
+const CACHED_PAGE_BYTES: f64 = 5_120.0;
+
+pub struct Usage {
+    ports: f64,
+    actors: f64,
+    tasks: f64,
+    /// Without files, of which the store has as many as its data needs.
+    descriptors: f64,
+    /// Allocated memory without the caches.
+    pub heap_mib: f64,
+    /// The store's buffers and caches, the SIP traces, and SQLite's page cache.
+    caches_mib: [f64; 3],
+    resident_mib: f64,
+}
+
+impl Usage {
+    /// The usage without traffic. Unless it `settles` first, it includes legs that have just ended.
+    pub fn idle(cluster: &Apart, settles: bool) -> Self {
+        let mut end = Instant::now();
+        if settles {
+            std::thread::sleep(SETTLING_TIME);
+            end += SETTLING_TIME + IDLE_SAMPLING_TIME;
+        }
+        let usage = Self::median_until(cluster, end);
+        println!("idle: {usage}");
+        usage
+    }
+
+    /// The sample with the median heap, which ignores flushes and compactions.
+    pub fn median_until(cluster: &Apart, end: Instant) -> Self {
+        let sample = || eventually(TIMEOUT, "the survivor's metrics", || Self::read(cluster));
+        let mut samples = vec![sample()];
+        while let Some(left) = end.checked_duration_since(Instant::now()) {
+            std::thread::sleep(left.min(SAMPLE_INTERVAL));
+            samples.push(sample());
+        }
+        samples.sort_by(|one, other| one.heap_mib.total_cmp(&other.heap_mib));
+        samples.swap_remove(samples.len() / 2)
+    }
+
+    pub fn leaks_since(&self, before: &Self) -> Vec<String> {
+        // Memory that is allocated but untouched is not resident.
+        let overhead = |usage: &Self| (usage.resident_mib - usage.allocated_mib()).max(0.0);
+        let limits = [
+            ("RTP ports", before.ports, self.ports, 0.0),
+            ("call actors", before.actors, self.actors, 0.0),
+            ("tasks", before.tasks, self.tasks, HANDLE_GROWTH_MAX),
+            (
+                "descriptors",
+                before.descriptors,
+                self.descriptors,
+                HANDLE_GROWTH_MAX,
+            ),
+            (
+                "heap in MiB",
+                before.heap_mib,
+                self.heap_mib,
+                HEAP_GROWTH_MIB_MAX,
+            ),
+            (
+                "resident overhead in MiB",
+                overhead(before),
+                overhead(self),
+                OVERHEAD_GROWTH_MAX * self.allocated_mib(),
+            ),
+        ];
+        limits
+            .into_iter()
+            .filter(|(_, before, after, limit)| after - before > *limit)
+            .map(|(name, before, after, _)| {
+                format!("idle {name} grew from {before:.1} to {after:.1}")
+            })
+            .collect()
+    }
+
+    fn allocated_mib(&self) -> f64 {
+        self.heap_mib + self.caches_mib.iter().sum::<f64>()
+    }
+
+    fn read(cluster: &Apart) -> Option<Self> {
+        // A single scrape, so that the gauges are consistent.
+        let metrics = cluster.api(SURVIVOR).get("/metrics").ok()?.text;
+        let gauge = |name: &str| number_after(&metrics, &format!("strowger_{name} "));
+        let process = format!("/proc/{}", cluster.process(SURVIVOR));
+        let status = fs::read_to_string(format!("{process}/status")).ok()?;
+        let open = fs::read_dir(format!("{process}/fd")).ok()?.flatten();
+        let targets = open.filter_map(|entry| entry.path().read_link().ok());
+        let caches = [
+            gauge("store_memory_bytes")?,
+            gauge("ladder_memory_bytes")?,
+            page_cache_bytes(cluster)?,
+        ];
+        Some(Self {
+            ports: gauge("rtp_ports_in_use")?,
+            actors: gauge("call_actors")?,
+            tasks: gauge("tasks")?,
+            descriptors: targets.filter(|target| !target.starts_with("/")).count() as f64,
+            heap_mib: (gauge("memory_allocated_bytes")? - caches.iter().sum::<f64>()) / MIB,
+            caches_mib: caches.map(|bytes| bytes / MIB),
+            resident_mib: number_after(&status, "RssAnon:")? / 1_024.0,
+        })
+    }
+}
+
+impl fmt::Display for Usage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [store, traces, sqlite] = self.caches_mib;
+        write!(
+            f,
+            "{} ports, {} call actors, {} tasks, {} descriptors; MiB: heap {:.1}, store {store:.1}, \
+             SIP traces {traces:.1}, SQLite {sqlite:.1}, resident {:.1}",
+            self.ports, self.actors, self.tasks, self.descriptors, self.heap_mib, self.resident_mib
+        )
+    }
+}
+
+/// Checks the trend of one sample a minute. The median of all pairwise slopes (Theil–Sen) ignores outliers.
+pub fn heap_leak(samples_mib: &[f64]) -> Option<String> {
+    let minutes = samples_mib.len();
+    if minutes < 2 {
+        return None;
+    }
+    let slope = |from: usize, to: usize| (samples_mib[to] - samples_mib[from]) / (to - from) as f64;
+    let slopes: Vec<f64> = (0..minutes)
+        .flat_map(|to| (0..to).map(move |from| slope(from, to)))
+        .collect();
+    let growth = quantile(&slopes, 0.5) * minutes as f64;
+    let trend = format!("the heap's trend under load is {growth:+.1} MiB in {minutes} minutes");
+    println!("{trend}");
+    (growth > HEAP_GROWTH_MIB_MAX).then_some(trend)
+}
+
+fn number_after(text: &str, prefix: &str) -> Option<f64> {
+    let rest = text.lines().find_map(|line| line.strip_prefix(prefix))?;
+    rest.split_whitespace().next()?.parse().ok()
+}
+
+/// An estimate, since no gauge has it: the reporting feed has written every page, so all are cached up to the limit.
+/// The page count is at offset 20 of the WAL index; the database file lags until a checkpoint.
+fn page_cache_bytes(cluster: &Apart) -> Option<f64> {
+    let index =
+        fs::read(cluster.file(&format!("n{SURVIVOR}/data/reporting/reporting.db-shm"))).ok()?;
+    let pages = u32::from_ne_bytes(*index.get(20..)?.first_chunk()?);
+    Some(f64::from(pages.min(CACHED_PAGES_MAX)) * CACHED_PAGE_BYTES)
+}
+
+#[test]
+fn the_heap_trend_tells_a_slow_leak_from_noise() {
+    let heap = |kib_per_minute: u32| -> Vec<f64> {
+        let sawtooth = |minute: u32| minute % 4 * 1_024;
+        let spike = |minute: u32| if matches!(minute, 22 | 44) { 30_000 } else { 0 };
+        let kib = |minute: u32| 50_000 + sawtooth(minute) + spike(minute) + minute * kib_per_minute;
+        (0..45)
+            .map(|minute| f64::from(kib(minute)) / 1_024.0)
+            .collect()
+    };
+    assert_eq!(heap_leak(&heap(0)), None);
+    assert!(heap_leak(&heap(100)).is_some());
+}
