@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use strowger_tests::bench::{EFFECT_ROUNDS, median_percentile, p99_effect};
+use strowger_tests::bench::{EFFECT_ROUNDS, median_percentile, p99_effect, scale_factor};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
 use strowger_tests::sipp::{Running, Sipp};
@@ -17,7 +17,9 @@ const RATE: u32 = 4;
 /// Agents per client, and its inbound channel quota.
 const AGENTS: u32 = 10;
 /// Long enough for a p99 per phase.
-const PHASE_S: u32 = 25;
+fn phase_s() -> u32 {
+    (25.0 * scale_factor()).ceil() as u32
+}
 
 #[derive(Default)]
 struct Samples {
@@ -30,6 +32,7 @@ struct Samples {
 
 /// Measures and writes the section.
 pub fn measure(text: &mut String) {
+    let seconds = phase_s();
     let cluster = Cluster::start_with("clients.toml", write_site);
     let _agents = Sipp::new("answer", SocketAddr::from(([127, 0, 0, 60], 6060)))
         .pause(Duration::from_secs(1))
@@ -47,7 +50,7 @@ pub fn measure(text: &mut String) {
     let _ = writeln!(
         text,
         "## Client isolation\n\n{CLIENTS} clients share a trunk. Each has {AGENTS} agents, `channels_in = {AGENTS}`, and \
-         {RATE} one-second calls per second from SIPp, without audio. In every other phase of {PHASE_S} s, one client \
+         {RATE} one-second calls per second from SIPp, without audio. In every other phase of {seconds} s, one client \
          gets ten times as many. Call setup is the time from INVITE to 200 for the other clients, and its \
          percentiles are medians of {EFFECT_ROUNDS} phases.\n\n\
          | Load of one client | Its calls answered / offered | Others' calls answered / failed | Others' setup p50 / p99, ms |\n\
@@ -78,8 +81,8 @@ fn phase(cluster: &Cluster, factor: u32, samples: &mut Samples) {
                 cluster.service(usize::from(client) % 3),
                 &format!("50{client:02}"),
             )
-            .rows((0..rate * PHASE_S).map(|n| format!("+49305{client:02}{n:04};0")))
-            .calls(rate * PHASE_S, rate)
+            .rows((0..rate * phase_s()).map(|n| format!("+49305{client:02}{n:04};0")))
+            .calls(rate * phase_s(), rate)
             .together(1_000)
             .short_messages()
             .start()

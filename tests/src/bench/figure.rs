@@ -36,8 +36,6 @@ pub enum Figure {
     AsteriskSetupMs,
     /// `scale`: agents in the large site.
     ScaleAgents,
-    /// `scale`: CPU per queued call in the large site.
-    ScaleCpuMs,
     /// `scale`: memory with the large site.
     ScaleMemoryMib,
     /// `capacity`: disk per queued call on one node, without its recording.
