@@ -88,6 +88,7 @@ impl Soak {
         std::fs::write(&file, base + &sections).expect("writable");
         succeeds(cluster.command(&["site", "apply", &file.to_string_lossy()]));
         cluster.wait_caught_up();
+        text::await_connectors(&cluster);
 
         let mut dice = Dice::new(seed);
         let calls = asked("STROWGER_CALLS").unwrap_or(40);

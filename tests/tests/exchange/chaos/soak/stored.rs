@@ -69,8 +69,9 @@ fn add_audio(api: &Api, route: &str, rows: &mut [Value]) {
             }
             Err(error) => println!("  no audio for {}: {error}", row["id"]),
         }
-        // The download marks a voicemail as heard.
+        // The download marks a voicemail as heard, and a restored node has the only copy.
         row["heard_at"].take();
+        row["copies"].take();
     }
 }
 

@@ -10,10 +10,12 @@ use serde_json::{Value, json};
 use strowger_tests::apart::{Apart, phones_at};
 use strowger_tests::channel_failover::Remote;
 use strowger_tests::chat::Visitor;
+use strowger_tests::cluster::node_number;
 use strowger_tests::mock_server::{Response, serve, serve_http};
 use strowger_tests::poll::eventually;
 use strowger_tests::programs;
 
+use super::SURVIVOR;
 use super::stored::Stored;
 use super::workload::{Audit, Nodes, TIMEOUT, Workload};
 use crate::chaos::load::agents_device;
@@ -21,6 +23,9 @@ use crate::email::provider::Provider;
 use crate::email::{field, mail};
 use crate::sms::Smsc;
 
+/// Rendezvous hashing places the connectors of this name on the survivor, where their leaks show. The channels' own
+/// failover tests kill a connector's node.
+const ACCOUNT: &str = "help";
 const BRIDGE_SECRET: &str = "0123456789abcdef0123";
 const BRIDGE_PORT: u16 = 4_790;
 const IMAP_PORT: u16 = 1_993;
@@ -43,6 +48,17 @@ pub fn workloads(cluster: &Apart, smpp: &str) -> Vec<Box<dyn Workload>> {
         workload(Chat::default()),
         workload(Bridge::start()),
     ]
+}
+
+pub fn await_connectors(cluster: &Apart) {
+    eventually(TIMEOUT, "all three connectors run on the survivor", || {
+        let mut actors = cluster.any_api().list("/v1/actors")?;
+        actors.retain(|actor| {
+            actor["kind"] == "connector"
+                && node_number(&actor["node"]) == Some(cluster.id(SURVIVOR))
+        });
+        (actors.len() == 3).then_some(())
+    });
 }
 
 fn provider_ip() -> IpAddr {
@@ -111,7 +127,7 @@ impl<F: FarEnd> Workload for Conversations<F> {
             "[[queue]]\nname = '{name}'\nwrap_s = 0\n\
              [[agent]]\nid = '{name}'\ncontact = 'sip:{name}@{device}'\nqualify_s = 0\nqueues = ['{name}']\n\
              signed_in = true\nassume_inbox = true\ncapacity = {{{name} = 5}}\n\
-             [[{name}]]\nname = 'support'\nqueue = '{name}'\nauto_accept = true\ninterruptible = true\n{keys}\n"
+             [[{name}]]\nname = '{ACCOUNT}'\nqueue = '{name}'\nauto_accept = true\ninterruptible = true\n{keys}\n"
         )
     }
 
@@ -287,7 +303,7 @@ impl FarEnd for Bridge {
         nodes.retry(n, |api| {
             let response = api
                 .with_token(BRIDGE_SECRET)
-                .post("/connectors/support/messages", &body)?;
+                .post(&format!("/connectors/{ACCOUNT}/messages"), &body)?;
             (response.status == 200).then_some(()).ok_or(response.text)
         });
     }
