@@ -72,6 +72,8 @@ fn add_audio(api: &Api, route: &str, rows: &mut [Value]) {
         // The download marks a voicemail as heard, and a restored node has the only copy.
         row["heard_at"].take();
         row["copies"].take();
+        // It is committed a few seconds after the call. The digest covers it.
+        row["length_ms"].take();
     }
 }
 
