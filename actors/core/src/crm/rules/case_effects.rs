@@ -23,10 +23,14 @@ use crate::state::State;
 const NO_ADDRESS: &str = "the customer has no address on this channel";
 const OPTED_OUT: &str = "the recipient is on the DNC list";
 
-/// Mobile ranges of common numbering plans. They only rank a customer's numbers.
-const MOBILE_PREFIXES: &str = "+316 +3246 +3247 +3248 +3249 +336 +337 +346 +347 +3519 +3538 +393 +4175 +4176 +4177 +4178 \
-    +4179 +43650 +43660 +43664 +4367 +4368 +4369 +447 +467 +4915 +4916 +4917 +614 +8170 +8180 +8190 +8210 \
-    +8613 +8614 +8615 +8616 +8617 +8618 +8619 +905";
+/// The main mobile ranges of common numbering plans, according to libphonenumber 9.0.46. They only rank a
+/// customer's numbers, but that is a decision: a change needs a new feature level.
+const MOBILE_PREFIXES: &str = "+316 +3245 +3246 +3247 +3248 +3249 +336 +337 +346 +3471 +3472 +3473 +3474 \
+    +3478 +3519 +35382 +35383 +35385 +35386 +35387 +35388 +35389 +393 +4168 +4169 +4172 +4173 +4175 +4176 +4177 \
+    +4178 +4179 +43650 +43651 +43652 +43653 +43655 +43657 +43659 +43660 +43661 +43663 +43664 +43665 +43666 \
+    +43667 +43668 +43669 +4367 +4368 +4369 +4471 +4472 +4473 +4474 +4475 +4477 +4478 +4479 +4670 +4672 +4673 \
+    +4676 +4678 +4679 +4915 +49160 +49162 +49163 +4917 +614 +8160 +8170 +8180 +8190 +8210 +8613 +8614 +8615 \
+    +8616 +8617 +8618 +8619 +905";
 
 /// The first mobile among the case's and its customer's numbers, or else the first of them.
 fn sms_number(rows: &dyn Rows, case: &Case) -> Option<E164> {
