@@ -43,6 +43,7 @@ mod compatibility;
 pub mod config;
 pub mod copy;
 mod core;
+mod cpu_load;
 pub mod error;
 pub mod event;
 #[cfg(test)]

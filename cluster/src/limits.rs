@@ -28,6 +28,13 @@ pub const COMPANY_WAIT: Duration = Duration::from_millis(10);
 /// and how long it waits there for one with which it can share an entry.
 pub const ENTRY_COMPANY_WAIT: Duration = Duration::from_millis(30);
 
+/// Minimum interval between samples of CPU utilisation.
+pub const CPU_SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
+/// CPU utilisation from which the leader delays entries to batch more proposals.
+pub const CPU_SATURATED: f64 = 0.85;
+/// It stops below this utilisation. The margin covers the CPU that batching saves.
+pub const CPU_RECOVERED: f64 = 0.6;
+
 /// If so many entries began within [`SPACING_SPAN`], the next one keeps the whole distance of
 /// [`ENTRY_GAP`]; after fewer, it keeps a part of it.
 pub const SPACING_ENTRIES: u32 = 10;

@@ -2,9 +2,9 @@
 //!
 //! A pump gathers waiting proposals: into log entries on the leader, into one request to the
 //! leader on other nodes. An entry costs every node much the same whatever it holds. So the next
-//! one usually starts when the one before is done, and holds everything proposed meanwhile. Entries
-//! also keep a distance, which is longer the more of them there are (`Spacing`). In quiet times no
-//! proposal waits, and one that is urgent never does. Proposers stay on their own runtimes.
+//! one usually starts when the one before is done, and holds everything proposed meanwhile. While
+//! the leader's CPUs are saturated, it also delays entries to enlarge them (`Spacing`). Urgent
+//! proposals never wait. Proposers stay on their own runtimes.
 //!
 //! A proposal is retried with the same request id until its deadline. The answer is `NoQuorum`
 //! only if no attempt can have been appended.
@@ -22,6 +22,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
 
 use crate::core::Core;
+use crate::cpu_load::CpuLoad;
 use crate::error::CallError;
 use crate::intake::{ProposalLoad, ProposalQueue};
 use crate::limits;
@@ -303,12 +304,13 @@ pub async fn run_batcher(core: Arc<Core>) {
     let slots = Arc::new(Semaphore::new(limits::ENTRIES_IN_FLIGHT_MAX));
     let mut began = Instant::now();
     let mut spacing = Spacing::default();
+    let mut cpu = CpuLoad::default();
+    let mut is_throttled = || core.leader() == Some(core.node) && cpu.is_saturated(Instant::now());
     loop {
         // No entry can begin before that time, so a proposal need not wake this thread.
-        let leads = core.leader() == Some(core.node);
         let rests = spacing
             .next(began)
-            .filter(|_| leads && spacing.is_dense(began));
+            .filter(|_| spacing.is_dense(began) && is_throttled());
         if let Some(until) = rests {
             intake.wait_for_batch(until).await;
         }
@@ -333,8 +335,7 @@ pub async fn run_batcher(core: Arc<Core>) {
         let Some(slot) = turn(&slots, began + patience).await else {
             return;
         };
-        let leads = core.leader() == Some(core.node);
-        let waits = spacing.next(Instant::now()).filter(|_| leads);
+        let waits = spacing.next(Instant::now()).filter(|_| is_throttled());
         if let Some(until) = waits {
             intake.wait_for_batch(until).await;
         }
