@@ -37,6 +37,8 @@ pub const PASSAGE_BYTES: usize = 2 * 14 * FRAME;
 const SETTLED: Duration = Duration::from_millis(200);
 /// A frame that is read this late, without a stalled source, shows that the process was suspended.
 const SUSPENDED: Duration = Duration::from_millis(600);
+/// A frame that is read any later may have been overwritten in its tracks.
+const BACKLOG_MAX: Duration = Duration::from_millis(1_800);
 /// While a source stalls, a chunk of this age is saved incomplete, which bounds the loss at failover.
 const UNSAVED_MAX: Duration = Duration::from_millis(1_700);
 
@@ -66,7 +68,7 @@ impl RecordingChunk {
 #[derive(Clone)]
 pub struct Recorder {
     engine: Engine,
-    orders: Sender<Order>,
+    orders: Sender<(Order, Instant)>,
     /// The current tracks of each recording.
     tracks: Arc<Mutex<HashMap<RecordingKey, HashMap<LegKey, TrackReader>>>>,
     dropped: Arc<AtomicU64>,
@@ -164,21 +166,27 @@ impl Recorder {
                 }
             }
         }
-        let order = Order::Record(key, at, sources);
-        self.orders.send(order).map_err(|_| MediaError::Stopped)
+        self.send(Order::Record(key, at, sources))
+    }
+
+    /// An order takes effect as of now, however late the thread is scheduled.
+    fn send(&self, order: Order) -> Result<(), MediaError> {
+        self.orders
+            .send((order, Instant::now()))
+            .map_err(|_| MediaError::Stopped)
     }
 
     /// Records a clip on the first channel from now on, in place of that channel's legs.
     pub fn overlay(&self, key: RecordingKey, clip: Arc<Clip>) {
         // Without the thread, nothing is being recorded.
-        let _ = self.orders.send(Order::Overlay(key, clip));
+        let _ = self.send(Order::Overlay(key, clip));
     }
 
     /// Ends a recording. Its last passage follows at once. Does nothing if it does not run.
     pub fn stop(&self, key: RecordingKey) {
         self.tracks.lock().remove(&key);
         // Without the thread nothing runs.
-        let _ = self.orders.send(Order::Stop(key));
+        let _ = self.send(Order::Stop(key));
     }
 
     /// Passages lost since the start because nobody took them.
@@ -203,7 +211,7 @@ impl Outlet {
 
 /// The recordings that run.
 pub(crate) struct RecorderWorker {
-    orders: Receiver<Order>,
+    orders: Receiver<(Order, Instant)>,
     outlet: Outlet,
     running: HashMap<RecordingKey, Take>,
     /// When their sound is read next.
@@ -221,36 +229,45 @@ impl RecorderWorker {
             };
             let now = Instant::now();
             match order {
-                Ok(order) => self.obey(order, now),
+                Ok((order, issued)) => self.obey(order, issued, now),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => {
                     let takes = self.running.values_mut();
-                    takes.for_each(|take| take.end(now, &self.outlet));
+                    takes.for_each(|take| take.end(now, now, &self.outlet));
                     return;
                 }
             }
-            self.read(now);
+            self.catch_up(now);
         }
     }
 
-    /// Does everything that there is to do at a simulated time. It does not wait.
-    pub(crate) fn step_at(&mut self, now: Instant) {
-        while let Ok(order) = self.orders.try_recv() {
-            self.obey(order, now);
+    /// Pending orders come first, so that no frame after a pause or stop is read.
+    fn catch_up(&mut self, now: Instant) {
+        for _ in 0..self.orders.len() {
+            if let Ok((order, issued)) = self.orders.try_recv() {
+                self.obey(order, issued, now);
+            }
         }
         self.read(now);
     }
 
-    fn obey(&mut self, order: Order, now: Instant) {
+    /// Does everything that there is to do at a simulated time. It does not wait.
+    pub(crate) fn step_at(&mut self, now: Instant) {
+        while let Ok((order, _)) = self.orders.try_recv() {
+            self.obey(order, now, now);
+        }
+        self.read(now);
+    }
+
+    fn obey(&mut self, order: Order, issued: Instant, now: Instant) {
         match order {
             Order::Record(key, at, sources) => match self.running.get_mut(&key) {
                 Some(take) => {
-                    // The present sources count up to now.
-                    take.read(now, Duration::ZERO, &self.outlet);
+                    take.read(now, Some(issued), &self.outlet);
                     take.sources = sources;
                 }
                 None => {
-                    let take = Take::new(key, at, sources, now);
+                    let take = Take::new(key, at, sources, issued);
                     self.running.insert(key, take);
                 }
             },
@@ -261,7 +278,7 @@ impl RecorderWorker {
             }
             Order::Stop(key) => {
                 if let Some(mut take) = self.running.remove(&key) {
-                    take.end(now, &self.outlet);
+                    take.end(issued, now, &self.outlet);
                 }
             }
         }
@@ -271,7 +288,7 @@ impl RecorderWorker {
         if now >= self.next {
             self.next = now + FRAME_TIME;
             let takes = self.running.values_mut();
-            takes.for_each(|take| take.read(now, SETTLED, &self.outlet));
+            takes.for_each(|take| take.read(now, None, &self.outlet));
         }
     }
 }
@@ -286,6 +303,10 @@ struct Take {
     due: Instant,
     /// That frame waits for a stalled source.
     is_waiting: bool,
+    /// No frame has been read yet.
+    is_new: bool,
+    /// The latest frame was skipped.
+    is_in_gap: bool,
     /// Samples before those in `sound`.
     at: u64,
     /// The passage that is being made.
@@ -300,27 +321,21 @@ impl Take {
             overlay: None,
             due: now + FRAME_TIME,
             is_waiting: false,
+            is_new: true,
+            is_in_gap: false,
             at,
             sound: Vec::new(),
         }
     }
 
-    /// Reads the frames that ended at least this long ago. With zero, it waits for no stalled source either, so
-    /// nothing that arrives after a pause has begun is recorded.
-    fn read(&mut self, now: Instant, settled: Duration, outlet: &Outlet) {
-        let behind = now.saturating_duration_since(self.due);
+    /// Reads the settled frames, or else those up to `cutoff`. Then it waits for no stalled source either, so
+    /// nothing that is spoken after a pause has begun is recorded.
+    fn read(&mut self, now: Instant, cutoff: Option<Instant>, outlet: &Outlet) {
         let waited = limits::RECORDING_STALL_MAX * u32::from(std::mem::take(&mut self.is_waiting));
-        if behind >= SUSPENDED + waited {
-            // The process stood still. A gap says more than silence.
-            self.give(outlet);
-            let missed = behind.as_millis() / FRAME_TIME.as_millis();
-            let missed = u32::try_from(missed).unwrap_or(u32::MAX);
-            self.due += FRAME_TIME * missed;
-            self.at += u64::from(missed) * FRAME as u64;
-        }
-        while self.due + settled <= now {
+        let was_suspended = now >= self.due + SUSPENDED + waited;
+        while cutoff.map_or(self.due + SETTLED <= now, |cutoff| self.due <= cutoff) {
             let mut tracks = self.sources.iter().flatten();
-            if !settled.is_zero() && tracks.any(|track| track.is_stalled(self.due, now)) {
+            if cutoff.is_none() && tracks.clone().any(|track| track.is_stalled(self.due, now)) {
                 self.is_waiting = true;
                 let frames = u32::try_from(self.sound.len() / (2 * FRAME)).unwrap_or(0);
                 if now + FRAME_TIME * (frames + 1) >= self.due + UNSAVED_MAX {
@@ -328,6 +343,14 @@ impl Take {
                 }
                 return;
             }
+            // If only this thread was starved, the tracks have the audio. Otherwise a gap says more than silence.
+            let is_lost = now > self.due + BACKLOG_MAX
+                || (was_suspended && !tracks.any(|track| track.reaches(self.due)));
+            if is_lost {
+                self.skip_frame(outlet);
+                continue;
+            }
+            (self.is_new, self.is_in_gap) = (false, false);
             let [first, second] = self.sources.each_ref();
             let (mut first, second) = (frame(first, self.due), frame(second, self.due));
             if let Some((clip, next)) = &mut self.overlay {
@@ -346,9 +369,29 @@ impl Take {
         }
     }
 
-    /// Reads what is left, and gives on the last passage.
-    fn end(&mut self, now: Instant, outlet: &Outlet) {
-        self.read(now, Duration::ZERO, outlet);
+    /// A gap shows only between two chunks, so a take starts and ends with a frame, if need be of silence.
+    fn skip_frame(&mut self, outlet: &Outlet) {
+        if std::mem::take(&mut self.is_new) {
+            self.push_silence();
+        } else {
+            self.give(outlet);
+            self.at += FRAME as u64;
+            self.is_in_gap = true;
+        }
+        self.due += FRAME_TIME;
+    }
+
+    fn push_silence(&mut self) {
+        self.sound.extend([g711::encode(Law::A, 0); 2 * FRAME]);
+    }
+
+    /// Reads the frames up to `cutoff`, and emits the last chunk.
+    fn end(&mut self, cutoff: Instant, now: Instant, outlet: &Outlet) {
+        self.read(now, Some(cutoff), outlet);
+        if std::mem::take(&mut self.is_in_gap) {
+            self.at -= FRAME as u64;
+            self.push_silence();
+        }
         self.give(outlet);
     }
 
@@ -406,15 +449,63 @@ mod tests {
         let (outlet, taken) = outlet();
         let mut take = Take::new(RecordingKey(7), 160, sources, start);
         for ms in (0..=500).step_by(100) {
-            take.read(after(ms), SETTLED, &outlet);
+            take.read(after(ms), None, &outlet);
         }
         assert!(taken.is_empty(), "a passage is longer");
-        take.end(after(500), &outlet);
+        take.end(after(500), after(500), &outlet);
         let passage = taken.try_recv().expect("the rest");
         assert_eq!((passage.key, passage.at), (RecordingKey(7), 160));
         let encoded = |value| g711::encode(Law::A, value);
         let pair = [encoded(1_000), encoded(250)];
         assert_eq!(passage.sound, pair.repeat(4_000));
+    }
+
+    /// The chunks of an 800 ms recording whose thread runs only at these times.
+    fn scheduled_at(times_ms: &[u64]) -> Vec<(u64, Vec<u8>)> {
+        let (start, key) = (Instant::now(), RecordingKey(1));
+        let after = |ms| start + Duration::from_millis(ms);
+        let ((outlet, taken), (sender, orders)) = (outlet(), bounded(2));
+        let mut worker = RecorderWorker {
+            orders,
+            outlet,
+            running: HashMap::new(),
+            next: start,
+        };
+        let sources = [(); 2].map(|()| vec![source(start, 1_000)]);
+        assert!(sender.send((Order::Record(key, 0, sources), start)).is_ok());
+        for &ms in times_ms {
+            if ms >= 800 {
+                assert!(sender.send((Order::Stop(key), after(800))).is_ok());
+            }
+            worker.catch_up(after(ms));
+        }
+        taken
+            .try_iter()
+            .map(|chunk| (chunk.at, chunk.sound))
+            .collect()
+    }
+
+    fn frames(count: usize, value: i16) -> Vec<u8> {
+        vec![g711::encode(Law::A, value); count * 2 * FRAME]
+    }
+
+    #[test]
+    fn a_starved_thread_records_exactly_from_start_to_stop() {
+        for times in [&[600, 800][..], &[0, 750, 800], &[0, 300, 1_500], &[1_900]] {
+            assert_eq!(scheduled_at(times), [(0, frames(8, 1_000))], "{times:?}");
+        }
+    }
+
+    #[test]
+    fn audio_lost_at_the_start_or_end_leaves_a_gap() {
+        assert_eq!(
+            scheduled_at(&[2_400]),
+            [(0, frames(1, 0)), (4_000, frames(3, 1_000))]
+        );
+        assert_eq!(
+            scheduled_at(&[400, 9_000]),
+            [(0, frames(2, 1_000)), (5_600, frames(1, 0))]
+        );
     }
 
     #[test]
@@ -424,9 +515,9 @@ mod tests {
         let (outlet, taken) = outlet();
         let sources = [vec![source(start, 1_000)], Vec::new()];
         let mut take = Take::new(RecordingKey(1), 0, sources, start);
-        take.read(after(300), SETTLED, &outlet);
-        take.read(after(60_000), SETTLED, &outlet);
-        take.end(after(60_100), &outlet);
+        take.read(after(300), None, &outlet);
+        take.read(after(60_000), None, &outlet);
+        take.end(after(60_100), after(60_100), &outlet);
         let before = taken.try_recv().expect("sound before it");
         assert_eq!((before.at, before.sound.len()), (0, 2 * FRAME));
         let behind = taken.try_recv().expect("sound behind it");

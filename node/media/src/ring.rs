@@ -111,7 +111,7 @@ impl AudioRing {
         cell(&self.samples, place).load(Ordering::Relaxed)
     }
 
-    /// The end of the sound. Only the writer needs it.
+    /// The position after the last sample.
     pub(crate) fn end(&self) -> i64 {
         self.end.load(Ordering::Relaxed)
     }

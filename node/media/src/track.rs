@@ -65,6 +65,11 @@ impl TrackReader {
         written > 0 && end < until && now < end + limits::RECORDING_STALL_MAX
     }
 
+    /// True if the track has been written up to `time`.
+    pub(crate) fn reaches(&self, time: Instant) -> bool {
+        self.ring.end() >= self.ring.position_at(time)
+    }
+
     pub(crate) fn add_to(&self, sum: &mut [i32], until: Instant) {
         self.progress
             .read
