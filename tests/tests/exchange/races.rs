@@ -5,6 +5,7 @@
 //! Times are printed. The limits in the assertions are loose, so that a busy machine does not
 //! fail the tests.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
@@ -372,6 +373,55 @@ fn agent_who_answers_too_late_hears_that_caller_left() {
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
+/// Checks each call's events, and the statistics against them. If the machine stalls, an offer can expire before
+/// its INVITE is sent. The call is then offered again, and the caller may hang up during that offer.
+fn assert_one_outcome_per_offer(api: &Api, answered: usize) {
+    let mut events = api.events("0").expect("the event stream opens");
+    let (mut histories, mut ended) = (BTreeMap::<String, String>::new(), 0);
+    while ended < RACES * RACERS {
+        let event = eventually(SOON, "every call's events", || {
+            events.poll().expect("the stream stays open")
+        });
+        match event["type"]
+            .as_str()
+            .and_then(|kind| kind.strip_prefix("call."))
+        {
+            Some("ended") => ended += 1,
+            Some(step @ ("offered" | "missed" | "bridged")) => {
+                histories
+                    .entry(event["entity"].to_string())
+                    .or_default()
+                    .extend([step, " "]);
+            }
+            _ => {}
+        }
+    }
+    assert_eq!(histories.len(), RACES * RACERS);
+    for (call, history) in &histories {
+        let last = history.trim_start_matches("offered missed ");
+        assert!(
+            matches!(last, "" | "offered bridged " | "offered ") && history != "offered ",
+            "an offer is taken or missed: {call} was {history}"
+        );
+    }
+    let steps: String = histories.into_values().collect();
+    assert_eq!(steps.matches("bridged").count(), answered);
+    for (name, step) in [
+        ("offers", "offered"),
+        ("missed", "missed"),
+        ("answered", "bridged"),
+    ] {
+        let sum: u64 = (0..RACERS)
+            .filter_map(|n| figure(api, &format!("t{n}"), name))
+            .sum();
+        assert_eq!(
+            usize::try_from(sum),
+            Ok(steps.matches(step).count()),
+            "{name}"
+        );
+    }
+}
+
 #[test]
 fn answer_at_the_end_of_its_offer_has_one_outcome() {
     let cluster = start_with(|text| {
@@ -395,14 +445,16 @@ fn answer_at_the_end_of_its_offer_has_one_outcome() {
         .collect();
     wait_ready(&api, 7 + RACERS);
     for race in 0..RACES {
+        let earlier = agents.calls().len();
         let calls: Vec<Call> = callers
             .iter()
             .enumerate()
             .map(|(n, phone)| phone.call(cluster.service((race + n) % 6), &format!("42{n:02}")))
             .collect();
-        let offers = eventually(SOON, "every agent is rung", || {
-            let offers: Vec<Call> = agents.calls().into_iter().skip(race * RACERS).collect();
-            (offers.len() == RACERS).then_some(offers)
+        let offers = eventually(2 * SOON, "every agent is rung", || {
+            let rung = agents.calls().into_iter().skip(earlier);
+            let latest: BTreeMap<_, _> = rung.map(|offer| (offer.view().peer, offer)).collect();
+            (latest.len() == RACERS).then(|| Vec::from_iter(latest.into_values()))
         });
         // Answer around the end of the offer, which began some milliseconds before the phone rang.
         let mut due: Vec<(Instant, &Call)> = offers
@@ -439,18 +491,7 @@ fn answer_at_the_end_of_its_offer_has_one_outcome() {
     let (answered, abandoned) = (answered.count(), abandoned.count());
     println!("{answered} answers were in time, {abandoned} came too late");
     assert_eq!(answered + abandoned, RACES * RACERS, "{rows:#?}");
-    let sum = |name: &str| -> u64 {
-        let queues = (0..RACERS).filter_map(|n| figure(&api, &format!("t{n}"), name));
-        queues.sum()
-    };
-    let count = |n: usize| u64::try_from(n).expect("small");
-    assert_eq!(sum("answered"), count(answered));
-    assert_eq!(
-        sum("missed"),
-        count(abandoned),
-        "an offer is taken or missed"
-    );
-    assert_eq!(sum("offers"), count(RACES * RACERS), "and made once");
+    assert_one_outcome_per_offer(&api, answered);
     let talked = |row: &&Value| row["disposition"] != "answered" && !row["agent"].is_null();
     assert_eq!(rows.iter().filter(talked).count(), 0, "{rows:#?}");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
