@@ -107,7 +107,8 @@ impl LegTimer {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum TimerEvent {
     Server(TransactionKey, TransactionTimer),
-    Client(TransactionKey, TransactionTimer),
+    /// With the generation of the transaction.
+    Client(TransactionKey, TransactionTimer, u32),
     Leg(LegToken, LegTimer, u32),
 }
 

@@ -552,9 +552,12 @@ impl EndpointCore {
     fn fire(&self, due: TimerEvent) {
         match due {
             TimerEvent::Server(key, kind) => self.on_server_timer(&key, kind),
-            TimerEvent::Client(key, kind) => {
+            TimerEvent::Client(key, kind, generation) => {
                 let stands = |token| self.leg(token).is_some();
-                match self.table.on_client_timer(self, &key, kind, stands) {
+                match self
+                    .table
+                    .on_client_timer(self, &key, (kind, generation), stands)
+                {
                     Some(ClientOwner::Leg(token)) => {
                         let method = key.method();
                         if let (Some(cell), Some(method)) = (self.leg(token), method) {

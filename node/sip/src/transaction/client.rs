@@ -56,10 +56,12 @@ pub(crate) struct ClientTx {
     /// The owner stopped waiting for the answer, so the request is not repeated.
     given_up: bool,
     pub(super) owner: ClientOwner,
+    /// Distinguishes its timers from those of an earlier transaction with the same branch.
+    pub(super) generation: u32,
 }
 
 impl ClientTx {
-    pub(super) fn new(request: Request, flow: Flow, owner: ClientOwner) -> Self {
+    pub(super) fn new(request: Request, flow: Flow, owner: ClientOwner, generation: u32) -> Self {
         let bytes = request.to_bytes();
         Self {
             request,
@@ -70,6 +72,7 @@ impl ClientTx {
             interval: Duration::ZERO,
             given_up: false,
             owner,
+            generation,
         }
     }
 
@@ -99,7 +102,7 @@ impl ClientTx {
         self.transmit(wire, times, key);
         wire.arm(
             times.transaction_timeout(),
-            TimerEvent::Client(key.clone(), TransactionTimer::GiveUp),
+            TimerEvent::Client(key.clone(), TransactionTimer::GiveUp, self.generation),
         );
     }
 
@@ -124,7 +127,7 @@ impl ClientTx {
             self.interval = times.t1;
             wire.arm(
                 self.interval,
-                TimerEvent::Client(key.clone(), TransactionTimer::Retransmit),
+                TimerEvent::Client(key.clone(), TransactionTimer::Retransmit, self.generation),
             );
         }
     }
@@ -144,7 +147,7 @@ impl ClientTx {
             if self.is_invite() && self.state == State::Calling {
                 wire.arm(
                     RINGING_MAX,
-                    TimerEvent::Client(key.clone(), TransactionTimer::GiveUp),
+                    TimerEvent::Client(key.clone(), TransactionTimer::GiveUp, self.generation),
                 );
             }
             self.state = State::Proceeding;
@@ -153,7 +156,7 @@ impl ClientTx {
         let forget = |after| {
             wire.arm(
                 after,
-                TimerEvent::Client(key.clone(), TransactionTimer::Forget),
+                TimerEvent::Client(key.clone(), TransactionTimer::Forget, self.generation),
             )
         };
         if !self.is_invite() {
@@ -217,7 +220,11 @@ impl ClientTx {
                     };
                     wire.arm(
                         self.interval,
-                        TimerEvent::Client(key.clone(), TransactionTimer::Retransmit),
+                        TimerEvent::Client(
+                            key.clone(),
+                            TransactionTimer::Retransmit,
+                            self.generation,
+                        ),
                     );
                 }
                 Effect::Nothing
@@ -234,8 +241,6 @@ impl ClientTx {
                 Effect::Nothing
             }
             TransactionTimer::GiveUp => Effect::Nothing,
-            // It was armed for an earlier request with the same branch.
-            TransactionTimer::Forget if self.is_pending() => Effect::Nothing,
             TransactionTimer::Forget => Effect::Over,
         }
     }

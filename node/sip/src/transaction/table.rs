@@ -51,6 +51,8 @@ struct Shard {
     /// Boxed, since there are many, and a map that grows moves all of them.
     servers: ByHash<TransactionKey, Box<ServerTx>>,
     clients: ByHash<TransactionKey, ClientTx>,
+    /// That of the latest client transaction.
+    generation: u32,
 }
 
 /// The table has no room for another request.
@@ -351,8 +353,9 @@ impl TransactionTable {
         if !self.take_place() {
             return Err(TransactionTableFull);
         }
-        let mut client = ClientTx::new(request, flow, owner);
         let mut shard = self.shard(key).lock();
+        shard.generation = shard.generation.wrapping_add(1);
+        let mut client = ClientTx::new(request, flow, owner, shard.generation);
         client.start(wire, &self.times, key);
         if shard.clients.insert(key.clone(), client).is_some() {
             self.live.fetch_sub(1, Ordering::Relaxed);
@@ -421,11 +424,14 @@ impl TransactionTable {
         &self,
         wire: &dyn TransactionIo,
         key: &TransactionKey,
-        kind: TransactionTimer,
+        (kind, generation): (TransactionTimer, u32),
         stands: impl Fn(LegToken) -> bool,
     ) -> Option<ClientOwner> {
         let mut shard = self.shard(key).lock();
-        let client = shard.clients.get_mut(key)?;
+        let client = shard
+            .clients
+            .get_mut(key)
+            .filter(|client| client.generation == generation)?;
         // If the leg was dropped here, it has moved to another node, which handles its timeouts
         // now.
         if let ClientOwner::Leg(token) = client.owner
@@ -468,7 +474,10 @@ mod tests {
     use std::time::Duration;
 
     /// A network that takes everything, and trusts one source.
-    struct Void;
+    #[derive(Default)]
+    struct Void {
+        timers: Mutex<Vec<TimerEvent>>,
+    }
 
     const TRUSTED: u8 = 200;
 
@@ -483,7 +492,39 @@ mod tests {
             source == IpAddr::from([10, 0, 0, TRUSTED])
         }
 
-        fn arm(&self, _after: Duration, _due: TimerEvent) {}
+        fn arm(&self, _after: Duration, due: TimerEvent) {
+            self.timers.lock().push(due);
+        }
+    }
+
+    #[test]
+    fn timers_of_an_earlier_transaction_with_the_same_branch_are_ignored() {
+        let text = "INVITE sip:a@192.0.2.1 SIP/2.0\r\nVia: SIP/2.0/UDP 10.0.0.1;branch=z9hG4bKx\r\n\
+                    From: <sip:a@b>;tag=1\r\nTo: <sip:a@b>\r\nCall-ID: x\r\nCSeq: 1 INVITE\r\n\
+                    Contact: <sip:a@10.0.0.1>\r\nMax-Forwards: 70\r\n\r\n";
+        let Ok(Message::Request(request)) = parse(text.as_bytes()) else {
+            panic!("no request: {text}");
+        };
+        let (table, wire) = (TransactionTable::new(Intervals::default()), Void::default());
+        let key = TransactionKey::for_client("z9hG4bKx", &request.method);
+        let address = SocketAddr::from(([192, 0, 2, 1], 5_060));
+        let [stale, current] = [request.clone(), request].map(|request| {
+            let flow = Flow::udp(address, address);
+            assert!(
+                table
+                    .send(&wire, &key, request, flow, ClientOwner::Nobody)
+                    .is_ok()
+            );
+            std::mem::take(&mut *wire.timers.lock())
+        });
+        for (timers, survives) in [(stale, true), (current, false)] {
+            for timer in timers {
+                if let TimerEvent::Client(key, kind, generation) = timer {
+                    table.on_client_timer(&wire, &key, (kind, generation), |_| true);
+                }
+            }
+            assert_eq!(table.is_pending(&key), survives);
+        }
     }
 
     #[test]
@@ -502,7 +543,10 @@ mod tests {
             let at = |address: [u8; 4]| SocketAddr::from((address, 5_060));
             let flow = Flow::udp(at([192, 0, 2, 1]), at([10, 0, 0, last]));
             let key = TransactionKey::new(&format!("{last}|{number}"));
-            matches!(table.on_request(&Void, &key, &request, flow), Arrival::New)
+            matches!(
+                table.on_request(&Void::default(), &key, &request, flow),
+                Arrival::New
+            )
         };
         let garbage = (0..limits::TRANSACTIONS_MAX).take_while(|number| is_taken(1, *number));
         assert_eq!(garbage.count(), limits::TRANSACTIONS_SHARED);
