@@ -172,7 +172,8 @@ impl Baresip {
     pub fn registers(&mut self, within: Duration) -> bool {
         let log = self.folder.path().join("log");
         within_time(within, || {
-            let told = std::fs::read_to_string(&log).is_ok_and(|log| log.contains(" binding]"));
+            let told = std::fs::read_to_string(&log)
+                .is_ok_and(|log| log.contains(" binding]") || log.contains(" bindings]"));
             let seen = self.events().iter().any(|seen| seen == "REGISTER_OK");
             (told || seen).then_some(())
         })

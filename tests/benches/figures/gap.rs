@@ -242,9 +242,7 @@ fn round(cluster: &mut Apart, mode: Mode, media: Media, victim: Victim, fault: F
         Media::Plain => (Light::start(), 214, 0),
     };
     let talks = start_calls(server, &light);
-    let mut pairs: Vec<_> = (0..BARESIP_CALLS)
-        .map(|pair| talk(cluster, server, pair))
-        .collect();
+    let mut pairs: Vec<_> = (0..BARESIP_CALLS).map(|pair| talk(server, pair)).collect();
     assert_recording(cluster, victim, recorded);
     // Only the phones' network, and only packets of the size of audio.
     let filter = format!("udp and dst net 127.73.0.96/27 and len = {frame_bytes}");
@@ -311,7 +309,7 @@ fn assert_recording(cluster: &Apart, node: u8, calls: usize) {
 }
 
 /// Two baresip phones that talk through `server`.
-fn talk(cluster: &Apart, server: std::net::SocketAddr, pair: u8) -> (Baresip, Baresip) {
+fn talk(server: std::net::SocketAddr, pair: u8) -> (Baresip, Baresip) {
     let users = [0, 1].map(|end| (1_011 + 2 * u32::from(pair) + end).to_string());
     let account = |end: u8| Account {
         address: phones_at(1 + 2 * pair + end),
@@ -326,17 +324,12 @@ fn talk(cluster: &Apart, server: std::net::SocketAddr, pair: u8) -> (Baresip, Ba
     let secrets = users.clone().map(|user| secret(&user));
     let mut ends = [0_u8, 1].map(|end| {
         let password = secrets[usize::from(end)].as_str();
-        let phone = Baresip::start(&Account {
+        let mut phone = Baresip::start(&Account {
             password,
             ..account(end)
         });
-        eventually(SOON, "baresip is registered", || {
-            let rows = cluster.any_api().list("/v1/registrations")?;
-            let user = users[usize::from(end)].as_str();
-            rows.iter()
-                .any(|row| row["extension"] == user)
-                .then_some(())
-        });
+        // The API would also list the stale binding of the previous round.
+        assert!(phone.registers(SOON), "baresip is registered");
         phone
     });
     ends[0].dial(&format!("sip:{}@{}", users[1], server.ip()));
