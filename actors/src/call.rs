@@ -687,7 +687,8 @@ impl CallState {
                     return true;
                 }
                 self.refresh_mixes(leg);
-                let informed = self.has_heard_notice(row, leg);
+                let now = self.context.state.read().meta.now;
+                let informed = legs.has_heard_notice(row, leg, now);
                 let seen = self.observed.legs.entry(leg).or_default();
                 (seen.known, seen.informed) = (true, informed);
                 seen.noticed = row.join_leave_tones();

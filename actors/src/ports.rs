@@ -278,6 +278,17 @@ pub trait Legs: Send + Sync + 'static {
     /// The length of a sound; zero if this node does not have it.
     fn audio_duration(&self, sound: BlobId) -> Duration;
 
+    /// True if an earlier owner has played the whole recording notice to a leg by log time `now`.
+    fn has_heard_notice(&self, row: &CallRow, leg: LegId, now: TimeMs) -> bool {
+        let notice = row.recording.notice.filter(|_| row.moved);
+        let Some((notice, since)) = notice.zip(row.notice_audible_since(leg)) else {
+            return false;
+        };
+        let greeting = row.greeting.map(|greeting| self.audio_duration(greeting));
+        let length = self.audio_duration(notice.sound) + greeting.unwrap_or_default();
+        length <= Duration::from_millis(now.since(since))
+    }
+
     /// A number that the far end of a leg has dialled, as the site writes it.
     fn normalize_dialled(&self, _leg: LegId, dialled: String) -> String {
         dialled

@@ -1,5 +1,6 @@
 //! Commands from the engine to a worker. Commands for one leg are carried out in order.
 
+use std::cell::Cell;
 use std::os::unix::net::UnixDatagram;
 use std::sync::Arc;
 
@@ -62,6 +63,23 @@ pub(crate) struct Playback {
     pub(crate) token: PlayToken,
 }
 
+thread_local! {
+    static IS_BATCHING: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Runs `work` without waking a worker for each bridge and recording that it starts: every wake-up preempts the caller.
+/// They still apply to the next packet. Call [`crate::Engine::wake_workers`] after the last batch.
+pub fn batch_commands<T>(work: impl FnOnce() -> T) -> T {
+    struct Restore(bool);
+    impl Drop for Restore {
+        fn drop(&mut self) {
+            IS_BATCHING.set(self.0);
+        }
+    }
+    let _restore = Restore(IS_BATCHING.replace(true));
+    work()
+}
+
 impl Command {
     /// True if nobody hears the difference when a worker that has legs is not woken for this command. It looks for
     /// commands before it reads or sends a packet, and at least once in each slow round. The sound of a new leg
@@ -76,13 +94,12 @@ impl Command {
             | Self::Ringback(..)
             | Self::Stop(_)
             | Self::Close(_) => true,
+            Self::Bridge(..) | Self::Record(..) => IS_BATCHING.get(),
             Self::Release(..)
             | Self::Browser(..)
-            | Self::Bridge(..)
             | Self::Unbridge(_)
             | Self::Mix(..)
             | Self::KeepAudio(..)
-            | Self::Record(..)
             | Self::Amd(..)
             | Self::Play(..)
             | Self::Modem(..)

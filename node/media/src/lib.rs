@@ -94,6 +94,7 @@ pub mod webrtc;
 mod worker;
 
 pub use clip::Clip;
+pub use command::batch_commands;
 pub use decode::ClipError;
 pub use engine::Engine;
 pub use error::{MediaError, OpenError, StartError};

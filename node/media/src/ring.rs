@@ -45,7 +45,8 @@ impl AudioRing {
         assert!(length.is_power_of_two());
         Self {
             start,
-            samples: (0..length).map(|_| AtomicI16::new(0)).collect(),
+            // Converted in place, so the pages are faulted in as audio arrives, not all at once during a failover.
+            samples: vec![0; length].into_iter().map(AtomicI16::new).collect(),
             end: AtomicI64::new(0),
             closed_gates: Mutex::default(),
         }

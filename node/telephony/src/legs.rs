@@ -21,6 +21,7 @@ mod optional_srtp;
 mod outgoing;
 mod play;
 mod prewarm;
+mod provisional_recording;
 mod reconnect;
 mod record;
 mod recovery;
@@ -94,6 +95,7 @@ pub struct LegTable {
     /// Entries are large. In a box they stay where they are when the table grows.
     legs: Mutex<HashMap<LegId, Box<LegEntry>>>,
     foresight: prewarm::Prewarm,
+    provisional: provisional_recording::ProvisionalRecordings,
     connected: fast_resume::ResumedEpochs,
     /// Legs whose far end sent a BYE that is not answered yet.
     unanswered_byes: Mutex<HashMap<LegId, Leg>>,

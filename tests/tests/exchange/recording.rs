@@ -169,6 +169,14 @@ fn a_recorded_call_outlives_its_node_in_one_file() {
     let list = cluster.command_list(&["recording", "list"]);
     assert_eq!(list.len(), 1, "{list:#?}");
     assert_eq!(list[0]["id"], *id);
+    let mut events = (1..=3).flat_map(|node| cluster.log(node));
+    assert!(
+        events.any(
+            |event| event["fields"]["message"] == "calls failed over to this node"
+                && event["fields"]["talks"] == 1
+        ),
+        "fast resume takes recorded calls"
+    );
     // The last sound is written a moment after the end of the call.
     std::thread::sleep(Duration::from_secs(1));
     let shown = shown(&cluster, &id).expect("a node answers");
@@ -207,6 +215,50 @@ fn a_recorded_call_outlives_its_node_in_one_file() {
     let told = |row: &Value| row["what"] == "recording export" && row["on"] == *id;
     assert!(audit.iter().any(told), "{audit:#?}");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}
+
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn a_pause_before_or_during_a_failover_stays_unrecorded() {
+    for is_paused_first in [true, false] {
+        let mut cluster = Cluster::start_with("basic.toml", records);
+        let victim = cluster.leader();
+        let talk = Talk::begin(
+            &cluster,
+            held_by(&cluster, victim),
+            held_by(&cluster, victim % 3 + 1),
+        );
+        let began = Instant::now();
+        let calls = cluster.command_list(&["call", "list"]);
+        let call = calls[0]["id"].as_str().expect("an id");
+        let control = |cluster: &Cluster, verb| {
+            eventually(SOON, verb, || {
+                (cluster.command(&["call", verb, call]).0 == 0).then_some(())
+            });
+        };
+        if is_paused_first {
+            control(&cluster, "pause");
+            cluster.kill(victim);
+        } else {
+            cluster.kill(victim);
+            control(&cluster, "pause");
+        }
+        let paused = Instant::now();
+        talk.assert_audio();
+        std::thread::sleep(2 * TALK);
+        let pause = paused.elapsed();
+        control(&cluster, "resume");
+        std::thread::sleep(TALK);
+        let id = talk.end(&cluster);
+        // Recording starts somewhat before `began`.
+        let limit = (began.elapsed() + TALK / 2).saturating_sub(pause);
+        let [customer, _] = channels(&export(&cluster, &id));
+        let recorded_ms = 100 * tone::stretches_with(&customer, RATE, CUSTOMER_HZ) as u128;
+        assert!(
+            (1_000..limit.as_millis()).contains(&recorded_ms),
+            "{recorded_ms} ms, limit {limit:?}"
+        );
+    }
 }
 
 /// The file of a recording on the disk of a node.

@@ -21,6 +21,8 @@ use strowger_core::call::reconcile::{
 };
 use strowger_core::call::{CallRow, ObservedLegState};
 use strowger_core::ids::{CallId, LegId};
+use strowger_core::recording::RecordedLegs;
+use strowger_core::time::TimeMs;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::info;
@@ -91,7 +93,12 @@ impl NodeLegs {
             self.discard(leg);
             return None;
         }
-        if !bridged_pair(call).is_some_and(|talk| talk.contains(&leg)) {
+        self.check_provisional(call.id);
+        let now = shared.state.read().meta.now;
+        if !self
+            .bridge_plan(call, now)
+            .is_some_and(|plan| plan.legs.contains(&leg))
+        {
             // The row has changed, and the actor takes it that the leg hears nothing. The engine
             // refuses this only when it is stopping.
             let _ = shared.engine.unbridge(leg_key(leg));
@@ -102,6 +109,11 @@ impl NodeLegs {
         };
         on_actor_started(shared, leg);
         Some(resumed)
+    }
+
+    /// The plan for a call that has failed over to this node, at log time `now`.
+    pub(super) fn bridge_plan(&self, call: &CallRow, now: TimeMs) -> Option<BridgePlan> {
+        BridgePlan::of(call, |leg| self.has_heard_notice(call, leg, now))
     }
 
     /// Connects a call if it is a talk, and returns its legs. The takeover has begun at `began`.
@@ -181,8 +193,14 @@ impl NodeLegs {
             shared.legs.insert(leg, entry);
             true
         });
-        // The engine refuses these only when it is stopping.
-        if is_whole {
+        let now = shared.state.read().meta.now;
+        // Without a plan, the actor has to repeat the recording notice first.
+        if is_whole && let Some(plan) = self.bridge_plan(call, now) {
+            // Before the bridge, so that all relayed audio is recorded.
+            if let Some(recording) = plan.recording {
+                self.record_provisionally(call.id, recording);
+            }
+            // The engine refuses these only when it is stopping.
             for leg in talk
                 .into_iter()
                 .filter(|leg| dtmf::can_dial_feature_codes(shared, *leg))
@@ -301,9 +319,10 @@ async fn connect_all(shared: Arc<Shared>, mut calls: Vec<CallId>, began: Instant
         if !node.shared.legs.is_prewarmed(*call) {
             node.await_prewarm();
         }
-        node.connect_one(*call, began)
+        strowger_media::batch_commands(|| node.connect_one(*call, began))
     });
     let mut legs = talks.await.into_flattened();
+    shared.engine.wake_workers();
     shared.legs.connected.send_modify(|all| all.extend(anchors));
     legs.retain(|leg| shared.legs.call_of(*leg).is_some());
     let (calls, talks) = (count, legs.len() / 2);
@@ -321,28 +340,48 @@ async fn connect_all(shared: Arc<Shared>, mut calls: Vec<CallId>, began: Instant
     });
 }
 
-/// The two legs of a call, if its actor would resume them, bridge them, and do nothing else. A call that
-/// is recorded is none of these: no word may be heard that is not recorded.
+/// The two legs of a call that fast resume will bridge, provided that both have heard any recording notice by then.
 pub(super) fn bridged_pair(call: &CallRow) -> Option<[LegId; 2]> {
-    let resumed = LegObserved {
-        known: true,
-        phase: LegPhase::Up,
-        announced: true,
-        noticed: call.join_leave_tones(),
-        ..LegObserved::default()
-    };
-    let legs = call.legs.iter();
-    let legs = legs.filter(|leg| leg.is_live() && leg.seen == ObservedLegState::Answered);
-    let legs: BTreeMap<LegId, LegObserved> = legs.map(|leg| (leg.id, resumed.clone())).collect();
-    let observed = CallObserved {
-        legs,
-        ..CallObserved::default()
-    };
-    match reconcile_plan(Some(call), &observed)[..] {
-        [
-            Effect::Hear(one, Audio::Bridge(first)),
-            Effect::Hear(other, Audio::Bridge(second)),
-        ] if (one, other) == (second, first) && observed.legs.len() == 2 => Some([one, other]),
-        _ => None,
+    BridgePlan::of(call, |_| true).map(|plan| plan.legs)
+}
+
+/// All that the actor of a two-party call would do after resuming its legs.
+pub(super) struct BridgePlan {
+    pub(super) legs: [LegId; 2],
+    pub(super) recording: Option<RecordedLegs>,
+}
+
+impl BridgePlan {
+    /// `None` if the actor would do anything else.
+    fn of(call: &CallRow, has_heard_notice: impl Fn(LegId) -> bool) -> Option<Self> {
+        let resumed = |leg| LegObserved {
+            known: true,
+            phase: LegPhase::Up,
+            announced: true,
+            informed: has_heard_notice(leg),
+            noticed: call.join_leave_tones(),
+            ..LegObserved::default()
+        };
+        let legs = call.legs.iter();
+        let legs = legs.filter(|leg| leg.is_live() && leg.seen == ObservedLegState::Answered);
+        let observed = CallObserved {
+            legs: legs.map(|leg| (leg.id, resumed(leg.id))).collect(),
+            ..CallObserved::default()
+        };
+        let effects = reconcile_plan(Some(call), &observed);
+        let (recording, audio) = match effects.as_slice() {
+            [Effect::Record(recording), audio @ ..] => (recording.clone(), audio),
+            audio => (None, audio),
+        };
+        match *audio {
+            [
+                Effect::Hear(one, Audio::Bridge(first)),
+                Effect::Hear(other, Audio::Bridge(second)),
+            ] if (one, other) == (second, first) && observed.legs.len() == 2 => Some(Self {
+                legs: [one, other],
+                recording,
+            }),
+            _ => None,
+        }
     }
 }

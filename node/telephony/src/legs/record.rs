@@ -11,6 +11,7 @@ use strowger_core::recording::RecordedLegs;
 use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
 use strowger_core::voicemail::mailbox::CallerRecording;
+use strowger_media::LegKey;
 use strowger_platform::alarms::wall;
 use strowger_recording::catalog::Catalog;
 use strowger_recording::layout::{Layout, RATE};
@@ -36,7 +37,7 @@ fn samples(began_at: TimeMs, now: TimeMs) -> u64 {
 impl NodeLegs {
     /// Records these legs from now on. If their call is recorded already, that goes on with them.
     pub(super) fn start_recording(&self, tape: &RecordedLegs) {
-        let now = self.shared.state.read().meta.now.max(wall());
+        self.shared.legs.provisional.adopt(tape);
         if let Some((leg, silence_ms)) = tape
             .customers
             .first()
@@ -46,6 +47,21 @@ impl NodeLegs {
             let most = Duration::from_millis(silence_ms);
             self.heed_silence(*leg, tape.recording, most);
         }
+        let [customers, others] = &self.attach_recorder(tape);
+        listen::start_or_update(&self.shared, tape, [customers, others]);
+        if let Some(prompt) = tape.prompt {
+            // Silence detection starts again after the prompt.
+            self.shared.recordings.untrack_silence(tape.recording);
+            if let Some(clip) = self.shared.sounds.clip(prompt) {
+                let key = writer::recording_key(tape.recording, tape.epoch);
+                self.shared.recorder.overlay(key, clip);
+            }
+        }
+    }
+
+    /// Returns the sources of both channels.
+    pub(super) fn attach_recorder(&self, tape: &RecordedLegs) -> [Vec<LegKey>; 2] {
+        let now = self.shared.state.read().meta.now.max(wall());
         let channels = [&tape.customers, &tape.others];
         let channels = channels.map(|legs| legs.iter().copied().map(leg_key).collect::<Vec<_>>());
         let [customers, others] = &channels;
@@ -54,14 +70,7 @@ impl NodeLegs {
         if let Err(why) = self.shared.recorder.record(key, at, [customers, others]) {
             warn!(recording = %tape.recording, %why, "cannot record call");
         }
-        listen::start_or_update(&self.shared, tape, [customers, others]);
-        if let Some(prompt) = tape.prompt {
-            // Silence detection starts again after the prompt.
-            self.shared.recordings.untrack_silence(tape.recording);
-            if let Some(clip) = self.shared.sounds.clip(prompt) {
-                self.shared.recorder.overlay(key, clip);
-            }
-        }
+        channels
     }
 
     /// Records them no more.
