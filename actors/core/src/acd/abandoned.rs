@@ -57,6 +57,10 @@ impl AbandonedCallerRow {
     }
 
     fn has_number(&self, number: &str) -> bool {
+        if !number.ends_with(|last: char| last.is_ascii_digit()) {
+            // A name, such as an agent's, matches no E.164 number, so none needs formatting.
+            return is_same_number(&self.from.number, number);
+        }
         // Each call that ends is compared with all rows: most of them differ in the last digits.
         may_be_same(&self.from.number, number)
             && (are_same(&self.from.number, number)
