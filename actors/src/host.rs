@@ -23,6 +23,8 @@ use crate::trunk::{Trunk, TrunkActor};
 
 /// After a failover, calls get the CPU first.
 const REBALANCE_DELAY: Duration = Duration::from_millis(100);
+/// Actors that a rebalance wakes before it yields. Calls share their run queue.
+const REBALANCE_BATCH: usize = 128;
 /// A node repeats a hint to the same actor at most this often.
 const HINT_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -108,8 +110,11 @@ impl ActorHost {
             .retain(|queue, _| ids.contains(&ActorId::Queue(queue.clone())));
         self.last_hints.lock().clear();
         ids.extend(self.entities.keys());
-        for id in ids {
+        for (count, id) in (1_usize..).zip(ids) {
             self.wake(id).await;
+            if count.is_multiple_of(REBALANCE_BATCH) {
+                tokio::task::yield_now().await;
+            }
         }
     }
 
