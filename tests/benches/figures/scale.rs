@@ -23,7 +23,7 @@ const ROUNDS: usize = 3;
 const WARM_UP_S: u32 = 5;
 const MEASURED_S: u32 = 20;
 const TALK: Duration = Duration::from_secs(1);
-/// Per round.
+/// Of a queue, per round. One edit of an agent follows.
 const EDITS: u32 = 3;
 const EDIT_INTERVAL_S: u32 = 6;
 /// Followers and actors still react to an edit after its command has returned.
@@ -69,8 +69,9 @@ struct Samples {
     memory_mib: Vec<f64>,
     setup_ms: Vec<f64>,
     edit_ms: Vec<f64>,
-    setup_during_edit_ms: Vec<f64>,
-    /// Of as many calls without an edit.
+    setup_during_queue_edit_ms: Vec<f64>,
+    setup_during_agent_edit_ms: Vec<f64>,
+    /// Of as many calls without an edit as during the queue edits.
     control_setup_ms: Vec<f64>,
 }
 
@@ -88,14 +89,15 @@ pub fn measure(text: &mut String) {
         text,
         "## Site size\n\nEach agent is in two queues. One-second calls without audio arrive over a trunk at {CALL_RATE} \
          per second, spread over all queues and nodes. CPU is the median of {rounds} rounds of {} s, and includes the \
-         idle load. In each round, `strowger site set` then changes a queue's ring time {} times. The delay is the \
+         idle load. In each round, `strowger site set` then changes a queue's ring time {} times, and an agent's \
+         team once, which rebuilds the ACD pools. The delay is the \
          longest setup time during an edit or the second after it, minus the undisturbed median; the control is the same \
-         for as many calls without an edit.\n\n\
+         for as many undisturbed calls as the queue edits overlap.\n\n\
          | Agents | Queues | Phone qualify | CPU per call, ms | Ratio to a tenth | Memory (PSS), MiB | Setup p50, ms | \
-         `site set`, ms | Delay, ms | Control, ms |\n|{}",
+         `site set`, ms | Delay by a queue edit, ms | Delay by an agent edit, ms | Control, ms |\n|{}",
         scaled(MEASURED_S),
         scaled(EDITS),
-        "---|".repeat(10)
+        "---|".repeat(11)
     );
     for (site, samples) in &results {
         let tenth = Site {
@@ -116,11 +118,16 @@ fn write_row(text: &mut String, site: Site, samples: &Samples, tenth: Option<&Sa
     let (cpu_ms, memory_mib) = (median(&samples.cpu_ms), median(&samples.memory_mib));
     let ratio = tenth.map(|tenth| cpu_ms / median(&tenth.cpu_ms));
     let setup = percentile(&samples.setup_ms, 50);
-    let [delay, control] = [&samples.setup_during_edit_ms, &samples.control_setup_ms]
-        .map(|times| setup.zip_with(maximum(times).into(), |usual, longest| longest - usual));
+    let [queue_delay, agent_delay, control] = [
+        &samples.setup_during_queue_edit_ms,
+        &samples.setup_during_agent_edit_ms,
+        &samples.control_setup_ms,
+    ]
+    .map(|times| setup.zip_with(maximum(times).into(), |usual, longest| longest - usual));
     let _ = writeln!(
         text,
-        "| {agents} | {} | {qualify} | {cpu_ms:.2} | {} | {memory_mib:.0} | {setup:.1} | {:.0} | {delay:.0} | {control:.0} |",
+        "| {agents} | {} | {qualify} | {cpu_ms:.2} | {} | {memory_mib:.0} | {setup:.1} | {:.0} | \
+         {queue_delay:.0} | {agent_delay:.0} | {control:.0} |",
         site.queues,
         ratio.map_or("–".to_owned(), |ratio| format!("{ratio:.2}")),
         median(&samples.edit_ms)
@@ -131,11 +138,13 @@ fn write_row(text: &mut String, site: Site, samples: &Samples, tenth: Option<&Sa
             ratio.unwrap_or(f64::NAN),
             1.2,
         );
-        check_target(
-            &format!("delay by `site set`, qualify {qualify}, ms"),
-            delay,
-            50.0,
-        );
+        for (section, delay) in [("queue", queue_delay), ("agent", agent_delay)] {
+            check_target(
+                &format!("delay by `site set` ({section}), qualify {qualify}, ms"),
+                delay,
+                50.0,
+            );
+        }
     }
     if site == LARGE {
         record(Figure::ScaleAgents, f64::from(agents));
@@ -148,12 +157,16 @@ fn run(site: Site, samples: &mut Samples) {
         std::fs::write(directory.join("scale.toml"), site_file(site))
             .expect("a temporary directory");
     });
-    let edit = |n| {
+    let edit = |setting: String| {
         let mut command = cluster.client();
-        command.args(["site", "set", &format!("queue.q001.ring_s={}", 31 + n % 2)]);
-        command
+        command.args(["site", "set", &setting]);
+        (command, setting.starts_with("agent."))
     };
-    let edits: Vec<_> = (0..scaled(EDITS)).map(edit).collect();
+    let settings = (0..scaled(EDITS)).map(|n| format!("queue.q001.ring_s={}", 31 + n % 2));
+    let edits: Vec<_> = settings
+        .chain(["agent.a1x0.team=t2".to_owned()])
+        .map(edit)
+        .collect();
     let server = Server::Strowger(cluster);
     let mut callers = (0..).map(|n| Pair {
         server: server.balanced_address(n),
@@ -178,7 +191,7 @@ fn run(site: Site, samples: &mut Samples) {
     samples.memory_mib.push(used.memory_mib);
     samples.setup_ms.extend(undisturbed.iter().map(Setup::ms));
     let mut control = undisturbed.iter().rev().map(Setup::ms);
-    for command in edits {
+    for (command, is_agent_edit) in edits {
         let editing = std::thread::spawn(move || run_edit(command));
         let (failed, setups) = call_for(EDIT_INTERVAL_S);
         assert_eq!(failed, 0, "calls failed during `site set`");
@@ -191,8 +204,12 @@ fn run(site: Site, samples: &mut Samples) {
             .iter()
             .filter(|call| call.connected >= start && call.invited <= end + AFTERMATH)
         {
-            samples.setup_during_edit_ms.push(call.ms());
-            samples.control_setup_ms.extend(control.next());
+            if is_agent_edit {
+                samples.setup_during_agent_edit_ms.push(call.ms());
+            } else {
+                samples.setup_during_queue_edit_ms.push(call.ms());
+                samples.control_setup_ms.extend(control.next());
+            }
         }
         samples.edit_ms.push((end - start).as_secs_f64() * 1_000.0);
     }
