@@ -581,6 +581,7 @@ impl World {
             let text = match &command {
                 // A site is too long for the trace.
                 Some(Command::SiteApply(_)) => String::from("SiteApply"),
+                Some(Command::SiteDelta(_)) => String::from("SiteDelta"),
                 command => format!("{command:?}"),
             };
             self.note(&format!("entry {index} of {from:?}: {text} -> {reply:?}"));

@@ -8,7 +8,7 @@ use strowger_actors::command_client::CommandClient;
 use strowger_core::acd::membership::MembershipChange;
 use strowger_core::ids::NodeId;
 use strowger_core::state::State;
-use strowger_core::state::command::{Action, Command, Reply, SiteApply};
+use strowger_core::state::command::{Action, Command, Reply, SiteApply, SiteDelta};
 
 use crate::customers;
 use crate::site;
@@ -175,14 +175,20 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
 
 /// Puts the next version of the site in force.
 pub fn change_site(world: &World, state: &State) -> Option<Command> {
-    let version = state.sites.get(&site::tenant())?.version;
-    Some(Command::SiteApply(SiteApply {
+    let active = state.sites.get(&site::tenant())?;
+    let version = active.version;
+    let apply = SiteApply {
         site: Arc::new(site::site(&world.plan, version, state.meta.feature_level)),
         text: String::new(),
         base: version,
         secrets: Vec::new(),
         times: customers::site::times(&world.plan),
-    }))
+    };
+    Some(if state.has_level(3) {
+        Command::SiteDelta(Box::new(SiteDelta::new(active, apply)))
+    } else {
+        Command::SiteApply(apply)
+    })
 }
 
 /// Applies the site at the start, and takes its customers in.

@@ -12,9 +12,9 @@ use std::ops::Bound;
 use super::agent::AgentRow;
 use super::assignment::{AgentRank, AgentRankFactors, Precedence, PriorityFactors, agent_rank};
 use super::membership::QueueOverrides;
-use crate::ids::{AgentId, CallId, QueueName, TenantId};
+use crate::ids::{AgentId, CallId, QueueName, TeamName, TenantId};
 use crate::limits;
-use crate::site::{Site, Strategy};
+use crate::site::{AgentSpec, RelaxStep, Site, Strategy};
 use crate::time::TimeMs;
 
 /// A key inside one tenant.
@@ -128,6 +128,59 @@ pub struct Dispatch {
     stirred_agents: BTreeSet<Of<AgentId>>,
 }
 
+/// A site's agents by queue and team, so that building the pools does not test every agent against every queue.
+#[derive(Default)]
+struct Candidates<'s> {
+    by_queue: BTreeMap<&'s QueueName, Vec<(&'s AgentId, &'s AgentSpec)>>,
+    by_team: BTreeMap<&'s TeamName, Vec<(&'s AgentId, &'s AgentSpec)>>,
+}
+
+impl<'s> Candidates<'s> {
+    fn new(site: &'s Site, loans: &BTreeSet<(&'s AgentId, &'s QueueName)>) -> Self {
+        let mut all = Self::default();
+        for (id, agent) in &site.agents {
+            for queue in &agent.queues {
+                all.by_queue.entry(queue).or_default().push((id, agent));
+            }
+            if let Some(team) = &agent.team {
+                all.by_team.entry(team).or_default().push((id, agent));
+            }
+        }
+        for &(id, queue) in loans {
+            all.by_queue
+                .entry(queue)
+                .or_default()
+                .extend(site.agents.get_key_value(id));
+        }
+        all
+    }
+
+    /// A superset of the agents whom any step of the queue admits.
+    fn for_queue(
+        &self,
+        name: &QueueName,
+        steps: &[RelaxStep],
+    ) -> BTreeMap<&'s AgentId, &'s AgentSpec> {
+        let queues = steps.iter().flat_map(|step| &step.queues).chain([name]);
+        let teams = steps.iter().flat_map(|step| &step.teams);
+        let members = queues.filter_map(|queue| self.by_queue.get(queue));
+        let members = members.chain(teams.filter_map(|team| self.by_team.get(team)));
+        members.flatten().copied().collect()
+    }
+}
+
+/// True if two sites agree in everything that the pools of any channel and an agent's presence in them derive from.
+pub(crate) fn has_same_pools(old: &Site, new: &Site) -> bool {
+    let [old_rules, new_rules] = [old, new].map(|site| {
+        let queues = site.queues.iter();
+        queues.map(|(name, spec)| (name, spec.strategy, &spec.skills, &spec.relax))
+    });
+    old_rules.eq(new_rules)
+        && old.accounts == new.accounts
+        && old.agents == new.agents
+        && old.extensions == new.extensions
+}
+
 impl Dispatch {
     /// Empty pools for these sites. `agents` supplies the loans.
     pub fn new<'a>(
@@ -147,7 +200,9 @@ impl Dispatch {
         let loans: BTreeSet<_> = rows
             .flat_map(|row| row.loans.keys().map(move |queue| (&row.id, queue)))
             .collect();
+        let candidates = Candidates::new(site, &loans);
         for (name, spec) in &site.queues {
+            let candidates = candidates.for_queue(name, &spec.relax);
             let queue = (site.tenant.clone(), name.clone());
             self.of_queue.insert(queue.clone(), self.pools.len());
             for step in 0..=spec.relax.len() {
@@ -163,7 +218,7 @@ impl Dispatch {
                     arrivals: BTreeMap::new(),
                     ranked: BTreeSet::new(),
                 };
-                for (id, agent) in &site.agents {
+                for (&id, &agent) in &candidates {
                     let is_lent = loans.contains(&(id, name));
                     if !is_lent && !spec.admits_agent(name, agent, step) {
                         continue;

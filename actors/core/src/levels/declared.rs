@@ -551,7 +551,7 @@ variants! {
            OutageEnd Target SyntheticDay Fax Conversation WebCallback SecretSet DeadLetters Alarms
            AgentLoan Acknowledge RecordingArchived Transcript TrainingCall ArchivePurged;
         3: BotRecovered ClockStep ConfirmDate Jobs NodeRepair RestoreHold SipPasswordReset
-           VoicemailPinReset VoicemailScreened CompleteRequest;
+           VoicemailPinReset VoicemailScreened CompleteRequest SiteDelta;
     }
     crate::state::command::SyncUpdate as CopyNote { 1: Wanted Failed; }
     crate::state::command::CrmChange as CrmChange {

@@ -5,6 +5,7 @@ mod import;
 mod list;
 mod observation;
 mod properties;
+mod site_delta;
 mod task;
 mod wrap_up;
 
@@ -19,6 +20,7 @@ pub use self::list::{
     LeadAction, LeadBatch, LeadsImported, ListChange, ListExpiry, ListSettings, NewLead,
 };
 pub use self::observation::{DelayedObservation, Observation};
+pub use self::site_delta::SiteDelta;
 pub use self::task::{NewOptOut, PacingPlan, TaskBatch, TaskChange, TaskReply};
 pub use self::wrap_up::WrapUpSubmission;
 use crate::acd::outage::OutageRow;
@@ -484,6 +486,8 @@ pub enum Command {
     BotRecovered(TenantId, String),
     /// Stores the response to a request with an idempotency key.
     CompleteRequest(Box<KeyedResponse>),
+    /// Like [`Command::SiteApply`], relative to the active version.
+    SiteDelta(Box<SiteDelta>),
 }
 
 impl Command {

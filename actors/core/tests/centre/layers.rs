@@ -25,6 +25,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "state/command/list",
             "state/command/observation",
             "state/command/properties",
+            "state/command/site_delta",
             "state/command/task",
             "state/command/wrap_up",
             "state/engine/compare",

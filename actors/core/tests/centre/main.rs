@@ -129,6 +129,7 @@ mod secret;
 mod secure;
 mod segments;
 mod shared_agents;
+mod site_delta;
 mod sms;
 mod spoken;
 mod standing;

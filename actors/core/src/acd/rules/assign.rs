@@ -149,6 +149,17 @@ impl State {
         self.rebuild_lanes();
     }
 
+    /// Like [`State::rebuild_dispatch`] for a site with the same pools, where only the routing requests can change.
+    pub(crate) fn refresh_routing_requests(&mut self) {
+        let calls = self.waiting.values().flat_map(BTreeMap::values);
+        let waiting: Vec<CallId> = calls.chain(self.callbacks.keys()).copied().collect();
+        for call in waiting {
+            self.place_call(call);
+        }
+        self.dispatch.mark_all_dirty();
+        self.refresh_lane_requests();
+    }
+
     /// How the pools see an agent; `None` when the site does not know the agent.
     fn presence_of(&self, key: &TenantKey<AgentId>) -> Option<PoolPresence> {
         let agent = self.agents.get(key)?;

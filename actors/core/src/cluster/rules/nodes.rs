@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::acd::agent::{AgentActivity, AgentRow};
+use crate::acd::dispatch::has_same_pools;
 use crate::call::{Cause, Disposition};
 use crate::cluster::address::{AddressRow, NodeRow, dual_stack_pairs};
 use crate::cluster::host::AddressBarReason;
@@ -367,7 +368,18 @@ impl State {
         self.site_addresses(&site);
         self.site_registrations(&tenant, &site);
         self.reconcile_bindings(&tenant, &site);
-        self.site_agents(&tenant, &site);
+        // A rollback can give an unchanged agent's name to another holder.
+        let keeps_pools = self.has_level(3)
+            && leaving == RemovalMode::Forgotten
+            && before
+                .as_deref()
+                .is_some_and(|old| has_same_pools(old, &site));
+        if keeps_pools {
+            self.remove_unlisted_agents(&tenant, &site);
+            self.reset_signed_out_stations(&site);
+        } else {
+            self.site_agents(&tenant, &site);
+        }
         self.reconcile_trunks(&site);
         self.reconcile_breakers(&site);
         self.reconcile_attempt_caps(before.as_deref(), &site);
@@ -396,7 +408,11 @@ impl State {
         }
         self.event("site.applied", &tenant, [("version", Value::from(version))]);
         self.batch.wakes.extend([Wake::Site(tenant), Wake::Cluster]);
-        self.rebuild_dispatch();
+        if keeps_pools {
+            self.refresh_routing_requests();
+        } else {
+            self.rebuild_dispatch();
+        }
         self.expire_loans();
         self.prune_memberships();
         Reply::Site { version }
@@ -514,7 +530,7 @@ impl State {
         self.assign_addresses();
     }
 
-    fn site_agents(&mut self, tenant: &TenantId, site: &Site) {
+    fn remove_unlisted_agents(&mut self, tenant: &TenantId, site: &Site) {
         let known: Vec<AgentId> = self
             .agents
             .keys()
@@ -543,6 +559,20 @@ impl State {
                 noted.extend(last.map(|last| last.call));
             }
         }
+    }
+
+    /// Returns signed-out agents to their configured extensions, and writes no other row.
+    fn reset_signed_out_stations(&mut self, site: &Site) {
+        for (id, spec) in &site.agents {
+            let agent = self.agents.get(&(site.tenant.clone(), id.clone()));
+            if agent.is_none_or(|agent| agent.extension != spec.extension) {
+                self.site_agent(&site.tenant, id, spec);
+            }
+        }
+    }
+
+    fn site_agents(&mut self, tenant: &TenantId, site: &Site) {
+        self.remove_unlisted_agents(tenant, site);
         for (id, spec) in &site.agents {
             self.site_agent(tenant, id, spec);
         }

@@ -234,6 +234,23 @@ impl State {
             .extend(self.conversations.keys());
     }
 
+    /// Like [`State::rebuild_lanes`] for a site with the same pools.
+    pub(crate) fn refresh_lane_requests(&mut self) {
+        let mut lanes = std::mem::take(&mut self.conversation_index.lanes);
+        for row in self.conversations.values() {
+            if let Some(lane) = lanes.get_mut(&row.medium()) {
+                let request = self.lane_routing_request(row, lane);
+                lane.update_request(row.routing_id(), request);
+            }
+        }
+        self.conversation_index.lanes = lanes;
+        self.mark_lanes_dirty();
+        self.batch
+            .conversations
+            .review
+            .extend(self.conversations.keys());
+    }
+
     pub(crate) fn mark_lanes_dirty(&mut self) {
         self.conversation_index
             .lanes

@@ -58,13 +58,18 @@ impl State {
         let Some(before) = before else {
             return;
         };
+        let [old_teams, teams] = [before, site].map(|site| {
+            let teams = site.agents.values().filter_map(|spec| spec.team.as_ref());
+            teams.collect::<BTreeSet<_>>()
+        });
+        let teams = old_teams
+            .difference(&teams)
+            .map(|&team| CaseOwner::Team(team.clone()));
         let agents = before.agents.keys().cloned().map(CaseOwner::Agent);
-        let teams = before.agents.values().filter_map(|spec| spec.team.clone());
         let queues = before.queues.keys().cloned().map(CaseOwner::Queue);
-        let all = agents.chain(teams.map(CaseOwner::Team)).chain(queues);
-        let all: BTreeSet<CaseOwner> = all.collect();
-        let left = all.into_iter().filter(|owner| !site.has_owner(owner));
-        let left = left.map(|owner| (site.tenant.clone(), owner));
+        let left = agents.chain(queues).filter(|owner| !site.has_owner(owner));
+        let left: BTreeSet<CaseOwner> = left.chain(teams).collect();
+        let left = left.into_iter().map(|owner| (site.tenant.clone(), owner));
         self.batch.cases.left.extend(left);
     }
 

@@ -30,7 +30,16 @@ impl State {
             at: self.meta.now,
         };
         let mut tenures = Tenures::clone(&active.tenures);
+        let has_same_staff = rollback.is_none()
+            && active.site.clients == site.clients
+            && active.site.agents == site.agents
+            && active.site.extensions == site.extensions;
         for kind in NameKind::ALL {
+            if has_same_staff
+                && matches!(kind, NameKind::Agent | NameKind::Extension | NameKind::Team)
+            {
+                continue;
+            }
             let mut before = ownerships(&active.site, &active.tenures, kind);
             let totals = self.totals_by_name(&site.tenant, kind);
             for (name, ownership) in ownerships(site, &tenures, kind) {

@@ -685,6 +685,10 @@ impl State {
             } => self.node_up(node, incarnation, address, (version, level, witness)),
             Command::NodeDown { node, incarnation } => self.node_down(node, incarnation),
             Command::SiteApply(site) => self.apply_site(rows, site, RemovalMode::Forgotten, None),
+            Command::SiteDelta(delta) => match delta.into_site_apply(&self.sites) {
+                Ok(site) => self.apply_site(rows, site, RemovalMode::Forgotten, None),
+                Err(rejection) => Reply::Refused(rejection),
+            },
             Command::SiteReturned(site) => self.apply_site(rows, site, RemovalMode::Kept, None),
             Command::SiteRollback { site, version } => {
                 self.apply_site(rows, site, RemovalMode::Kept, Some(version))

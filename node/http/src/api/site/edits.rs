@@ -11,6 +11,7 @@ use strowger_core::security::access::Role;
 use strowger_core::site::Site;
 use strowger_core::state::SiteRow;
 use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::runtime::at_low_priority;
 use strowger_service::NodeContext;
 use strowger_service::commit::internal_error;
 use strowger_service::error::{ApiError, Body};
@@ -370,12 +371,12 @@ pub(super) fn editor(context: &NodeContext) -> Result<Editor, ApiError> {
     })
 }
 
-/// Runs CPU-bound work off the runtime, and attributes a denial to the token.
+/// Runs CPU-bound work off the runtime at low priority, and attributes a denial to the token.
 pub(super) async fn blocking<T: Send + 'static>(
     context: &NodeContext,
     work: impl FnOnce() -> Result<T, OperatorError> + Send + 'static,
 ) -> Result<T, ApiError> {
-    match tokio::task::spawn_blocking(work)
+    match tokio::task::spawn_blocking(move || at_low_priority(work))
         .await
         .map_err(|error| internal_error(&error))?
     {

@@ -15,12 +15,13 @@ use strowger_core::ids::{Extension, TenantId};
 use strowger_core::ports::Table;
 use strowger_core::security::access::Role;
 use strowger_core::site::{FlowStep, Site};
-use strowger_core::state::command::{Command, Reply, SiteApply};
+use strowger_core::state::command::{Command, Reply, SiteApply, SiteDelta};
 use strowger_core::state::engine::store::{
     account_secret, lookup_secret, secret_key, site_key, webhook_secret,
 };
 use strowger_core::state::{SiteRow, decode_row};
 use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::runtime::at_low_priority;
 use strowger_platform::secrets::{Credentials, generate_password};
 use strowger_service::commit::{commit, internal_error, wait_applied};
 use strowger_service::error::{ApiError, Body};
@@ -54,7 +55,9 @@ pub async fn upload(
     let (base, imported) = active_version(&context);
     check_base(upload.base, base)?;
     let voice = site_voice(&context);
-    let reading = tokio::task::spawn_blocking(move || read(&upload, &imported, &voice));
+    let reading = tokio::task::spawn_blocking(move || {
+        at_low_priority(move || read(&upload, &imported, &voice))
+    });
     let read = reading.await.map_err(|error| internal_error(&error))??;
     submit(
         &context,
@@ -220,9 +223,13 @@ fn keep_realm(context: &NodeContext, new: &mut Site) {
 
 /// True if the site and its text are those in force.
 fn is_in_force(context: &NodeContext, read: &ParsedSite) -> bool {
-    let state = context.state.read();
-    let row = state.sites.get(&read.site.tenant);
-    row.is_some_and(|row| *row.site == read.site && row.text == read.text)
+    let row = active_row(context, &read.site);
+    row.is_some_and(|row| row.text == read.text && *row.site == read.site)
+}
+
+/// The version that `new` would replace. Compare sites outside the state lock: `apply`, and so every call, waits for it.
+fn active_row(context: &NodeContext, new: &Site) -> Option<Arc<SiteRow>> {
+    context.state.read().sites.get(&new.tenant).cloned()
 }
 
 /// The version in force, and the extensions imported into it. A change is worked out from both,
@@ -316,9 +323,10 @@ pub(crate) struct SitePlan {
 
 pub(crate) fn plan(context: &NodeContext, new: &Site, base: u64) -> SitePlan {
     let unreachable = context.gauges.unreachable_trunks(new);
+    let row = active_row(context, new);
+    let difference = difference(row.as_ref().map(|row| &*row.site), new);
+    let mut warnings = warnings::warnings(new);
     let state = context.state.read();
-    let row = state.sites.get(&new.tenant);
-    let difference = difference(row.map(|row| &*row.site), new);
     let touched = |call: &&CallRow| {
         let queue = call
             .visit
@@ -342,9 +350,9 @@ pub(crate) fn plan(context: &NodeContext, new: &Site, base: u64) -> SitePlan {
         .filter(|agent| agent.tenant == new.tenant && difference.agents.contains(&agent.id))
         .filter(|agent| state.agent_state(agent) != AgentState::SignedOut)
         .count();
-    let mut warnings = warnings::warnings(new);
     warnings.extend(sources::warnings(&state, new));
     warnings.extend(strowger_site::zones::warnings(&state, new));
+    drop(state);
     warnings.extend(mail_server_warning(context, new));
     warnings.extend(unreachable.into_values());
     SitePlan {
@@ -393,8 +401,7 @@ impl SitePlan {
         secrets: &[SealedSecret],
     ) {
         let changed: BTreeSet<&Extension> = secrets.iter().map(|(name, _)| name).collect();
-        let state = context.state.read();
-        if let Some(row) = state.sites.get(&new.site.tenant) {
+        if let Some(row) = active_row(context, &new.site) {
             let lines = diff::password_changes(&row.site, new, |name| changed.contains(name));
             self.difference.lines.extend(lines);
         }
@@ -542,7 +549,12 @@ pub(crate) async fn activate(
     let command = match plan.rollback {
         Some(version) if has_level_2 => Command::SiteRollback { site, version },
         Some(_) => Command::SiteReturned(site),
-        None => Command::SiteApply(site),
+        None => match active_row(context, &site.site) {
+            Some(base) if base.version == site.base && context.has_level(3) => {
+                Command::SiteDelta(Box::new(SiteDelta::new(&base, site)))
+            }
+            _ => Command::SiteApply(site),
+        },
     };
     match commit(context, &command, limits::SITE_COMMIT_DEADLINE).await? {
         Reply::Site { version } => {
