@@ -194,34 +194,35 @@ pub fn agent_name(site: &Site, agent: &AgentId) -> Option<String> {
 
 /// Queues with their live figures.
 pub fn queues(state: &State, now: TimeMs) -> Vec<api::Queue> {
+    let mut signed_in = BTreeMap::<_, usize>::new();
+    for agent in state.agents.values().filter(|agent| agent.signed_in) {
+        let Some(spec) = state
+            .site(&agent.tenant)
+            .and_then(|site| site.agents.get(&agent.id))
+        else {
+            continue;
+        };
+        for queue in agent
+            .queues(Some(spec))
+            .filter(|queue| !agent.has_left(queue))
+        {
+            *signed_in.entry((&agent.tenant, queue)).or_default() += 1;
+        }
+    }
     let sites = state.sites.iter();
     sites
-        .flat_map(|(tenant, row)| {
-            row.site
-                .queues
-                .iter()
-                .map(move |queue| (tenant, row, queue))
-        })
-        .map(|(tenant, row, (name, spec))| {
+        .flat_map(|(tenant, row)| row.site.queues.iter().map(move |queue| (tenant, queue)))
+        .map(|(tenant, (name, spec))| {
             let key = (tenant.clone(), name.clone());
             let entered = |call: &CallRow| call.visit.as_ref().map(|visit| visit.entered_at);
             let oldest = state.waiting_calls(&key).filter_map(entered).min();
-            let serving = || {
-                state.agents.values().filter(|agent| {
-                    agent.tenant == *tenant
-                        && !agent.has_left(name)
-                        && row.site.agents.get(&agent.id).is_some_and(|a| {
-                            a.queues.contains(name) || agent.loans.contains_key(name)
-                        })
-                })
-            };
             api::Queue {
                 name: name.to_string(),
                 strategy: spec.strategy.as_str().to_owned(),
                 waiting: count(state.waiting_calls(&key).count()),
                 longest_wait_ms: oldest.map_or(0, |entered| now.since(entered)),
                 agents_ready: count(state.free_agents(&key)),
-                agents_signed_in: count(serving().filter(|agent| agent.signed_in).count()),
+                agents_signed_in: count(signed_in.get(&(tenant, name)).copied().unwrap_or(0)),
             }
         })
         .collect()
