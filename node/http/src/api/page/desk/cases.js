@@ -6,7 +6,7 @@ import { CaseFields, caseName } from './case-draft.js';
 import { confirm } from './dialog.js';
 import { attempt, inform, redraw, send, store } from './store.js';
 import { Button, Empty, Key, Lines, Panel, SearchBox, digit, html, joined, submitting } from './ui.js';
-/** @import { Case, Desk } from './types.js' */
+/** @import { Case, CaseKind, Desk } from './types.js' */
 
 const LISTED_MAX = 50;
 
@@ -15,6 +15,8 @@ let all = null;
 let selectedId = '';
 /** The selected case with its notes, which lists omit. @type {Case | null} */
 let loaded = null;
+/** The case types, which the desk includes only during a call. @type {CaseKind[]} */
+let kinds = [];
 /** The id and version last requested. */
 let requested = '';
 /** The case closed last, which a slightly older list may still contain. @type {Case | null} */
@@ -42,14 +44,14 @@ export function selectedCase(desk) {
   return one && loaded?.id === one.id && loaded.version >= one.version ? loaded : one;
 }
 
-/** Loads the selected case's notes. A failure is retried with the next desk. @param {Desk} desk */
+/** Loads the selected case's notes and field titles. A failure is retried with the next desk. @param {Desk} desk */
 export async function syncCases(desk) {
   const one = selectedCase(desk);
   const wanted = `${one?.id} ${one?.version}`;
   if (!one || one === loaded || requested === wanted) return;
   requested = wanted;
-  const found = await store.link.read(`/v1/cases/${one.id}`).catch(() => null);
-  if (requested === wanted) [loaded, requested] = [found, ''];
+  const found = await Promise.all([store.link.read(`/v1/cases/${one.id}`), store.link.read('/v1/cases/kinds')]).catch(() => [null, kinds]);
+  if (requested === wanted) [loaded, kinds, requested] = [found[0], found[1], ''];
   redraw();
 }
 
@@ -129,7 +131,7 @@ export function CaseDetails(desk, buttons) {
   const onChange = (changed) => ([loaded, selectedId] = [changed, changed.id]);
   return Panel('case-details', caseName(one), html`
     <p class="row">${buttons}</p>
-    ${CaseFields(one, { onChange })}
+    ${CaseFields(one, { kinds, onChange })}
     ${Appointment(one, { onChange })}
     <form class="inline" onSubmit=${submitting(() => addNote(one))}>
       ${SearchBox('case-note', say('case_note'), notes.get(one.id) ?? '', (text) => notes.set(one.id, text),
