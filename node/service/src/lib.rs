@@ -238,6 +238,8 @@ pub struct NodeContext {
     pub query_slots: crate::statistics::sql::QuerySlots,
     /// The readers of events that are connected.
     pub readers: crate::operations::event_readers::EventSubscribers,
+    /// The newest events, shared by those streams.
+    pub event_tail: crate::operations::event_readers::EventTail,
     /// Subscriptions to conversations, inboxes and outboxes.
     pub conversations: crate::conversation::Subscriptions,
     /// The broken invariants that the last check of the state found, as texts.
@@ -377,6 +379,7 @@ impl NodeContext {
             imports: tokio::sync::Semaphore::new(1),
             query_slots: crate::statistics::sql::QuerySlots::default(),
             readers: crate::operations::event_readers::EventSubscribers::default(),
+            event_tail: crate::operations::event_readers::EventTail::default(),
             conversations: crate::conversation::Subscriptions::default(),
             broken: parking_lot::Mutex::default(),
             breaches: AtomicU64::new(0),

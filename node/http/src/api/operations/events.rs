@@ -20,7 +20,6 @@ use strowger_core::operations::event::{EventRow, event_key};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::security::access::Role;
 use strowger_core::state::command::Command;
-use strowger_core::state::decode_row;
 use strowger_core::state::engine::machine::encode_command;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::masking::Mask;
@@ -112,6 +111,8 @@ pub async fn connect(
     let upgrade = upgrade
         // A page offers this one beside its token, and breaks off if it is not taken.
         .protocols(["strowger"])
+        // Every poll of the socket zeroes this buffer.
+        .read_buffer_size(256)
         .max_message_size(4_096)
         .max_write_buffer_size(256 << 10);
     Ok(upgrade.on_upgrade(move |socket| async move {
@@ -367,29 +368,33 @@ async fn batch(
     coalesces: bool,
 ) -> Result<bool, End> {
     let rows = context.cluster.rows();
-    let from = (!after.is_empty()).then_some(after.as_slice());
-    let page = rows.scan(Table::Event, &[], from, limits::EVENTS_PER_READ);
-    let full = page.len() == limits::EVENTS_PER_READ;
+    let applied = *context.cluster.applied().borrow();
+    let page = context.event_tail.read(&*rows, applied, after);
+    let mut needs_flush = false;
     let mut sent: Vec<&str> = Vec::new();
-    for (key, value) in page {
-        let event = decode_row::<EventRow>(&value);
+    for (key, event) in page.after(after) {
         let event = event
-            .filter(|row| watch.is_unrestricted() || sees(context, &*rows, watch, &key, row))
+            .as_ref()
+            .filter(|row| watch.is_unrestricted() || sees(context, &*rows, watch, key, row))
             .filter(|row| !(coalesces && is_repeat(&mut sent, &row.kind)))
+            .cloned()
             .map(|row| match watch.scope().employer() {
                 Some(_) => watch.without_foreign_author(&context.state.read(), row),
                 None => row,
             })
-            .and_then(|row| view::operations::event(&key, watch.redact(row)))
+            .and_then(|row| view::operations::event(key, watch.redact(row)))
             .map(|event| redact(context, &*rows, watch.scope(), event));
-        *after = key;
+        after.clone_from(key);
         let text = event.and_then(|event| serde_json::to_string(&event).ok());
         if let Some(text) = text {
             write(socket.feed(Message::text(mask.redact_json(text)))).await?;
+            needs_flush = true;
         }
     }
-    write(socket.flush()).await?;
-    Ok(full)
+    if needs_flush {
+        write(socket.flush()).await?;
+    }
+    Ok(page.is_full())
 }
 
 /// True for a routine event whose type was already sent; otherwise records the type.
