@@ -50,6 +50,14 @@ fn declared_uri(uri: &Uri) -> Option<Uri> {
 
 /// If a path matches the template `from`, fills `to` with its parameters.
 fn translate(path: &str, from: &str, to: &str) -> Option<String> {
+    // Every request tries every template, and most differ before their first parameter.
+    let mismatch = from
+        .bytes()
+        .zip(path.bytes())
+        .find(|(own, other)| own != other || *own == b'{');
+    if mismatch.is_some_and(|(own, _)| own != b'{') {
+        return None;
+    }
     let pairs = || from.split('/').zip(path.split('/'));
     let is_match = pairs()
         .all(|(name, value)| name == value || name.starts_with('{') && !value.is_empty())

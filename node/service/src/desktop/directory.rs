@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use strowger_api::{DeskDestination, DeskDirectory};
-use strowger_core::acd::agent::{AgentRow, AgentState};
+use strowger_core::acd::agent::{AgentActivity, AgentRow, AgentState};
 use strowger_core::ids::{AgentId, ClientName, Extension, QueueName};
 use strowger_core::pbx::rules::presence::ExtensionState;
 use strowger_core::site::{NumberSpec, Script, Site, Target};
@@ -41,10 +41,12 @@ pub fn search(
             _ => site.client_of_number(&entry.to) == Some(client),
         });
     }
-    entries.retain(|entry| {
-        let text = folded(&format!("{} {}", entry.name, entry.to));
-        words.iter().all(|word| text.contains(word.as_str()))
-    });
+    if !words.is_empty() {
+        entries.retain(|entry| {
+            let text = folded(&format!("{} {}", entry.name, entry.to));
+            words.iter().all(|word| text.contains(word.as_str()))
+        });
+    }
     entries.sort_by_cached_key(|entry| {
         let name = folded(&entry.name);
         (entry.to != exact && name != exact, rank(entry), name)
@@ -83,7 +85,7 @@ fn people(state: &State, site: &Site, own: &AgentId) -> Vec<DeskDestination> {
     let seats: BTreeMap<&Extension, &AgentRow> = signed_in
         .filter_map(|row| Some((row.extension.as_ref()?, row)))
         .collect();
-    let mut entries = Vec::new();
+    let mut entries = Vec::with_capacity(site.extensions.len() + site.queues.len());
     for (number, spec) in &site.extensions {
         let agent = seats.get(number).copied();
         if agent.is_some_and(|agent| agent.id == *own) {
@@ -132,6 +134,7 @@ fn ready_agents<'s>(state: &'s State, site: &'s Site) -> BTreeMap<&'s QueueName,
     let ready = state
         .agents
         .values()
+        .filter(|agent| matches!(agent.activity, AgentActivity::Idle))
         .filter(|agent| state.agent_state(agent) == AgentState::Ready);
     let mut counts = BTreeMap::new();
     for queue in ready.flat_map(|agent| agent.staffed_queues(site.agents.get(&agent.id))) {

@@ -11,7 +11,7 @@ use strowger_core::number::E164;
 use strowger_core::security::tenure::NameKind;
 use strowger_core::state::State;
 
-use super::{AccessScope, ClientScope, customers_in_inbox, task_call};
+use super::{AccessScope, ClientScope, agent_rows, customers_in_inbox, task_call};
 use crate::view::desktop::unknown_caller;
 
 /// The cases that are seen. It needs no state any more, so that rows can be read with it.
@@ -40,7 +40,7 @@ pub fn current_customer(
     state: &State,
     agent: &AgentId,
 ) -> Option<(CustomerId, Option<ClientName>)> {
-    let mut agents = state.agents.values().filter(|row| row.id == *agent);
+    let mut agents = agent_rows(state, agent);
     agents.find_map(|row: &AgentRow| match &row.activity {
         AgentActivity::Talking(call) => {
             let call = state.calls.get(call)?;
@@ -67,7 +67,7 @@ pub fn current_customer(
 /// The number of the unknown caller with whom an agent talks, or has talked just now, and the client company that was
 /// called.
 fn number_at_hand(state: &State, agent: &AgentId) -> Option<(E164, Option<ClientName>)> {
-    let mut agents = state.agents.values().filter(|row| row.id == *agent);
+    let mut agents = agent_rows(state, agent);
     agents.find_map(|row: &AgentRow| match &row.activity {
         AgentActivity::Talking(call) => {
             let call = state.calls.get(call)?;

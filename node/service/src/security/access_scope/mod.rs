@@ -515,8 +515,7 @@ impl AccessScope {
         };
         // Calls at another extension are not the agent's: anybody could sign in there to see them.
         let home = spec_of(state, own.as_str()).and_then(|spec| spec.extension.as_ref());
-        let at_work = state.agents.values();
-        let mut at_work = at_work.filter(|row| row.id == *own && row.signed_in);
+        let mut at_work = agent_rows(state, own).filter(|row| row.signed_in);
         let station = at_work.next().and_then(|row| row.extension.as_ref());
         let station = station.filter(|station| home == Some(station));
         let is_station = |extension: &Extension| station == Some(extension);
@@ -546,7 +545,7 @@ impl AccessScope {
         let (Self::Agent(own, _), Some(asks)) = (self, asks) else {
             return true;
         };
-        let mut agents = state.agents.values().filter(|row| row.id == *own);
+        let mut agents = agent_rows(state, own);
         let station = agents.next().and_then(|row| row.extension.clone());
         let is_there = station.is_some() && station == state.party_at(call, asks).extension;
         is_there || asks.role == LegRole::Agent(own.clone())
@@ -570,7 +569,7 @@ impl AccessScope {
                 true
             }
             Self::Agent(own, _) => {
-                let mut agents = state.agents.values().filter(|row| row.id == *own);
+                let mut agents = agent_rows(state, own);
                 agents.any(|row| match &row.activity {
                     AgentActivity::Talking(call) => state.calls.get(call).is_some_and(is_with),
                     AgentActivity::Idle => task_call(state, row).is_some_and(is_with),
@@ -595,6 +594,12 @@ fn spec_of<'s>(state: &'s State, name: &str) -> Option<&'s AgentSpec> {
     let id = AgentId::from(name);
     let mut sites = state.sites.values();
     sites.find_map(|row| row.site.agents.get(&id))
+}
+
+/// The agent's row in each tenant that has one.
+pub(crate) fn agent_rows<'s>(state: &'s State, id: &AgentId) -> impl Iterator<Item = &'s AgentRow> {
+    let tenants = state.sites.keys();
+    tenants.filter_map(move |tenant| state.agents.get(&(tenant.clone(), id.clone())))
 }
 
 fn text_field<'e>(event: &'e EventRow, wanted: &str) -> Option<&'e str> {

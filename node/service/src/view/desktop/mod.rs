@@ -54,7 +54,7 @@ use super::recording::reviewed;
 use crate::clients::current_client;
 use crate::desktop::cities::city_of;
 use crate::desktop::colleagues;
-use crate::security::access_scope::{AccessScope, CaseScope};
+use crate::security::access_scope::{AccessScope, CaseScope, agent_rows};
 
 /// Commands that call somebody from the phone of the agent.
 const CALLS_OUT: [&str; 2] = ["call_dial", "case_call"];
@@ -110,7 +110,7 @@ pub fn desk(
     name: &str,
 ) -> Option<(api::Desk, DeskLookups)> {
     let id = AgentId::from(name);
-    let agent = state.agents.values().find(|agent| agent.id == id)?;
+    let agent = agent_rows(state, &id).next()?;
     let site = state.site(&agent.tenant)?;
     let mut desk = without_call(state, site, agent, now);
     let last = agent.workplace.last.as_ref();
