@@ -82,6 +82,8 @@ pub struct Desk {
     pub secrets: Vec<DeskSecureCapture>,
     /// True if the site has stations that take appointments.
     pub has_stations: bool,
+    /// True if the site has no channel accounts and no open interactions, so every inbox is empty.
+    pub voice_only: bool,
     /// True while the node has no quorum: no new calls arrive and nothing can be saved.
     pub no_new_calls: bool,
 }

@@ -105,6 +105,7 @@ async fn a_desk_goes_with_the_call_from_ring_to_outcome() {
     customer_is_chosen(&bench, &own, &call).await;
 
     let desk = read(&bench, &own, "/v1/desk").await;
+    assert_eq!(desk["voice_only"], true);
     for (place, wanted) in [
         ("/call/state", "offered"),
         ("/call/with", "1003"),

@@ -33,4 +33,6 @@ async fn a_bulk_request_changes_only_conversations_in_scope() {
     )
     .await;
     assert_eq!(inbox["owned"][0]["id"], json!(id));
+    let desk = format!("/v1/desk?agent={}", own.get("agent"));
+    assert_eq!(get(fixture, token, &desk).await["voice_only"], false);
 }

@@ -71,10 +71,10 @@ pub fn measure(text: &mut String) {
         .flatten();
     let _ = writeln!(
         text,
-        "## Contact centre\n\nKnown customers call a queue over a trunk, and talk for {} s. Calls are evenly staggered, \
+        "## Contact centre\n\nOn a voice-only site, known customers call a queue over a trunk, and talk for {} s. Calls are evenly staggered, \
          and each agent gets the next one {} s after a hangup. One such cycle warms up, and the next is measured. Both \
          legs use G.711 with SDES-SRTP, signalled over UDP. Strowger records in stereo, encrypted and replicated. Each of \
-         its agents has a client that makes the desktop's requests over plain HTTP: the event stream, the desk, inbox and \
+         its agents has a client that makes the desktop's requests over plain HTTP: the event stream, the desk and \
          directory polls, the customer's timeline, a note and an outcome. Asterisk has no desktops, and uses `Queue()` \
          and `MixMonitor()` with a mono WAV file. The comparison is scaled down in steps of {STEP} agents until Asterisk \
          is not saturated, and relays and records {AUDIO_PERCENT_MIN} % of the audio.\n\n\

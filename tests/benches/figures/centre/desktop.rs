@@ -20,7 +20,7 @@ const PRESENCE: Duration = Duration::from_secs(5);
 const DISCOVERY: Duration = Duration::from_secs(60);
 
 /// The desktop code that this module mirrors. A change there fails the benchmark until it is mirrored here.
-const MIRRORED: [(&str, &str); 10] = [
+const MIRRORED: [(&str, &str); 11] = [
     ("agent.js", "DISCOVERY_MS = 60_000;"),
     ("agent.js", "[link.learnNodes(), loadFaxLines()]"),
     ("agent.js", "every(POLL_MS, () => {\n    refresh();"),
@@ -28,6 +28,7 @@ const MIRRORED: [(&str, &str); 10] = [
     ("link.js", "!== 'interaction.message') this.#changed();"),
     ("desk/store.js", "POLL_MS = 2000;"),
     ("desk/inbox.js", "!hasInbox()) await sleep(POLL_MS);"),
+    ("desk/inbox.js", "hasInbox() || !store.desk?.voice_only;"),
     ("desk/tools.js", "PRESENCE_MS = 5000;"),
     ("desk/tools.js", "let active = 'directory';"),
     (
@@ -143,7 +144,9 @@ impl Desktop {
             if now >= poll_due {
                 poll_due += POLL;
                 self.refresh();
-                self.get(&format!("/v1/agents/{}/inbox", self.agent));
+                if self.desk["voice_only"] != true {
+                    self.get(&format!("/v1/agents/{}/inbox", self.agent));
+                }
             }
             if now >= discovery_due {
                 discovery_due += DISCOVERY;

@@ -299,6 +299,7 @@ export type Desk = {
   today: DeskToday;
   unanswered: DeskUnanswered | null;
   unread_reviews: number | null;
+  voice_only: boolean;
   wrap_up: DeskWrapUp | null;
 };
 

@@ -254,6 +254,7 @@ fn without_call(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> ap
             .collect(),
         wrap_up: wrap_up(site, agent),
         has_stations: !site.records.stations.is_empty(),
+        voice_only: site.accounts.is_empty() && state.conversations.is_empty(),
         unanswered: agent_activity::unanswered(agent, now),
         last_caller: agent.workplace.last.as_ref().and_then(last_caller),
         messages: messages(agent),

@@ -94,8 +94,9 @@ export async function followInbox() {
     const agent = store.desk?.agent;
     // A long poll occupies a connection, which a voice-only agent does not need.
     const path = `/v1/agents/${encodeURIComponent(agent ?? '')}/inbox${hasInbox() ? `?after=${inbox.version}` : ''}`;
+    const isNeeded = !inbox.version || hasInbox() || !store.desk?.voice_only;
     // The desk's own request reports outages and an expired session.
-    const current = agent && (await store.link.poll(path).catch(() => null));
+    const current = agent && isNeeded && (await store.link.poll(path).catch(() => null));
     if (current) update(current);
     if (!current || !hasInbox()) await sleep(POLL_MS);
   }
