@@ -709,6 +709,7 @@ async fn start(
         repairs: Default::default(),
         ca_locks: Default::default(),
         scrubbed_ms: Mutex::default(),
+        leader_contact: Default::default(),
         stalled: AtomicBool::new(false),
         process: rand::random(),
         amnesia_checked: AtomicBool::new(false),
@@ -783,6 +784,7 @@ fn run(core: &Arc<Core>, listener: std::net::TcpListener) {
     spawn("raft-metrics", core, move |core| {
         core::follow_raft(core, watcher.clone())
     });
+    spawn("raft-ticker", core, crate::ticker::run);
     spawn("lease-renewal", core, core::renew_leases);
     spawn("cluster-clock", core, crate::clock::steer);
     spawn("lease-check", core, core::check_leases_and_clocks);

@@ -20,7 +20,7 @@ pub struct Timing {
     pub election_min: Duration,
     /// Longest election timeout; also a follower's lease for its leader.
     pub election_max: Duration,
-    /// Time between two heartbeats of the leader.
+    /// Time between two heartbeats of the leader; a multiple of the 50 ms of [`crate::beat`].
     pub heartbeat: Duration,
     /// How long a lease lasts, counted from the quorum confirmation that it is based on; at most
     /// [`crate::limits::LEASE_MAX`].

@@ -63,6 +63,7 @@ pub mod repair;
 pub mod scrub;
 mod server;
 mod store;
+mod ticker;
 mod transport;
 mod wipe;
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use quinn::RecvStream;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -19,7 +20,7 @@ use crate::liveness::death::{Greeting, WatchIdentity};
 use crate::liveness::election::Position;
 use crate::raft::network::SnapshotHeader;
 use crate::raft::snapshot::{SnapshotRows, SnapshotWriter};
-use crate::raft::{InternalCommand, InternalReply, Snapshot};
+use crate::raft::{InternalCommand, InternalReply, Snapshot, Types};
 use crate::store::keys;
 use crate::store::{Family, decode, encode};
 use crate::transport::handshake::BuildAnnouncement;
@@ -86,7 +87,7 @@ impl Core {
             }
             StreamKind::Vote => reply(self.raft.vote(read(&body)?).await),
             StreamKind::PreVote => reply(self.raft.pre_vote(read(&body)?).await),
-            StreamKind::Append => reply(self.raft.append_entries(read(&body)?).await),
+            StreamKind::Append => self.serve_append(read(&body)?).await,
             StreamKind::Transfer => reply(self.raft.handle_transfer_leader(read(&body)?).await),
             StreamKind::Propose => {
                 reply::<_, Never>(Ok(self.propose_forwarded(read(&body)?).await))
@@ -112,6 +113,16 @@ impl Core {
             StreamKind::CallBulk => self.hand_over(from, RequestPriority::Bulk, body).await,
             StreamKind::Snapshot => Err("snapshots are streamed".to_owned()),
         }
+    }
+
+    async fn serve_append(&self, request: AppendEntriesRequest<Types>) -> Result<Vec<u8>, String> {
+        let (arrived, is_empty) = (tokio::time::Instant::now(), request.entries.is_empty());
+        let response = self.raft.append_entries(request).await;
+        if matches!(response, Ok(AppendEntriesResponse::Success)) {
+            self.leader_contact
+                .record(arrived, is_empty, self.config.timing);
+        }
+        reply(response)
     }
 
     async fn hand_over(
