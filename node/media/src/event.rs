@@ -230,18 +230,19 @@ pub struct MediaTotals {
 /// The receiving end of the engine's events. Blocking; give it a thread of its own.
 #[derive(Debug)]
 pub struct EventReceiver {
-    pub(crate) queue: Receiver<Event>,
+    /// Boxed, because a bounded channel allocates all its slots up front.
+    pub(crate) queue: Receiver<Box<Event>>,
 }
 
 impl EventReceiver {
     /// The next event; waits for it. `None` once the engine has stopped and all is read.
     pub fn recv(&self) -> Option<Event> {
-        self.queue.recv().ok()
+        self.queue.recv().ok().map(|event| *event)
     }
 
     /// The next event if one is waiting.
     pub fn try_recv(&self) -> Option<Event> {
-        self.queue.try_recv().ok()
+        self.queue.try_recv().ok().map(|event| *event)
     }
 
     /// The next event within `wait`. `Ok(None)` means the engine has stopped.
@@ -250,7 +251,7 @@ impl EventReceiver {
     /// [`TimedOut`] when nothing happened in time.
     pub fn recv_timeout(&self, wait: Duration) -> Result<Option<Event>, TimedOut> {
         match self.queue.recv_timeout(wait) {
-            Ok(event) => Ok(Some(event)),
+            Ok(event) => Ok(Some(*event)),
             Err(RecvTimeoutError::Disconnected) => Ok(None),
             Err(RecvTimeoutError::Timeout) => Err(TimedOut),
         }

@@ -41,7 +41,7 @@ pub(crate) struct WorkerParts {
     pub(crate) config: EngineConfig,
     pub(crate) inbox: Receiver<Command>,
     pub(crate) waker: Arc<Waker>,
-    pub(crate) events: Sender<Event>,
+    pub(crate) events: Sender<Box<Event>>,
     pub(crate) totals: Arc<WorkerTotals>,
     pub(crate) in_doubt: Arc<AtomicBool>,
     pub(crate) kernel: Option<Arc<KernelRelay>>,
@@ -124,13 +124,13 @@ impl WorkerTotals {
 
 /// Where a leg's events and counts go.
 pub(crate) struct LegEventSink {
-    events: Sender<Event>,
-    backlog: VecDeque<Event>,
+    events: Sender<Box<Event>>,
+    backlog: VecDeque<Box<Event>>,
     pub(crate) tally: MediaTotals,
 }
 
 impl LegEventSink {
-    fn new(events: Sender<Event>) -> Self {
+    fn new(events: Sender<Box<Event>>) -> Self {
         Self {
             events,
             backlog: VecDeque::new(),
@@ -141,6 +141,7 @@ impl LegEventSink {
     /// Reports an event without waiting. Events stay in order, also through the backlog.
     pub(crate) fn emit(&mut self, event: Event) {
         self.retry();
+        let event = Box::new(event);
         let kept = match self.backlog.is_empty() {
             true => match self.events.try_send(event) {
                 Err(TrySendError::Full(event)) => event,
@@ -780,11 +781,11 @@ mod tests {
         }
         assert_eq!(sink.tally.events_dropped, 3);
         for n in 0..room {
-            assert_eq!(receiver.try_recv(), Ok(event(n)));
+            assert_eq!(receiver.try_recv(), Ok(Box::new(event(n))));
             sink.retry();
         }
         assert!(receiver.try_recv().is_err());
         sink.emit(event(9));
-        assert_eq!(receiver.try_recv(), Ok(event(9)));
+        assert_eq!(receiver.try_recv(), Ok(Box::new(event(9))));
     }
 }
