@@ -5,6 +5,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Instant;
 
 use strowger_cluster::journal::{ChangedKeys, JournalView};
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::encoding::decode;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Site;
 
@@ -171,15 +173,25 @@ impl<'a> Batch<'a> {
         changes: &[Change],
     ) -> Result<(), CopyError> {
         let mut new = BTreeMap::<&str, Vec<Projected>>::new();
-        for (key, value) in changes {
+        let (is_cdr, is_indexed) = (source == Table::Cdr, self.sink.indexed().contains(&source));
+        for change @ (key, value) in changes {
             self.sink.keep_alive()?;
             let id = source_key(source, key);
             self.checkpoint.unreadable.remove(&id);
+            // CDRs dominate the feed, so the index and the projection share one decode.
+            let cdr = value.as_deref().filter(|_| is_cdr);
+            let cdr = cdr.and_then(|value| guarded(|| decode::<CdrRow>(value))?.ok());
+            if is_cdr && is_indexed {
+                self.index(source, std::slice::from_ref(change), cdr.as_ref())?;
+            }
             let Some(value) = value.as_ref().filter(|_| is_projected(source, key)) else {
                 continue;
             };
-            let Some(Ok(rows)) = guarded(|| self.projector.project(self.rows, source, key, value))
-            else {
+            let projected = guarded(|| match &cdr {
+                Some(cdr) => Ok(self.projector.project_cdr(self.rows, cdr)),
+                None => self.projector.project(self.rows, source, key, value),
+            });
+            let Some(Ok(rows)) = projected else {
                 self.skip(source, key)?;
                 continue;
             };
@@ -193,25 +205,31 @@ impl<'a> Batch<'a> {
             self.sink
                 .replace(table, old, &new.remove(table.name).unwrap_or_default())?;
         }
-        if self.sink.indexed().contains(&source) {
-            self.index(source, changes)?;
+        if is_indexed && !is_cdr {
+            self.index(source, changes, None)?;
         }
         Ok(())
     }
 
-    fn index(&mut self, source: Table, changes: &[Change]) -> Result<(), CopyError> {
+    fn index(
+        &mut self,
+        source: Table,
+        changes: &[Change],
+        cdr: Option<&CdrRow>,
+    ) -> Result<(), CopyError> {
         match (
-            guarded(|| self.sink.index(self.rows, source, changes)),
+            guarded(|| self.sink.index(self.rows, source, changes, cdr)),
             changes,
         ) {
             (Some(result), _) => result,
             (None, [(key, _)]) => {
                 self.skip(source, key)?;
-                self.sink.index(self.rows, source, &[(key.clone(), None)])
+                self.sink
+                    .index(self.rows, source, &[(key.clone(), None)], None)
             }
             (None, _) => changes
                 .chunks(1)
-                .try_for_each(|one| self.index(source, one)),
+                .try_for_each(|one| self.index(source, one, None)),
         }
     }
 

@@ -11,6 +11,7 @@ pub(crate) mod limits;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use strowger_core::call::cdr::CdrRow;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Site;
 use strowger_core::state::SharedState;
@@ -64,8 +65,14 @@ pub(crate) trait Sink {
         &[]
     }
 
-    /// Updates that index.
-    fn index(&mut self, _: &dyn RowsRead, _: Table, _: &[Change]) -> Result<(), CopyError> {
+    /// Updates that index. A single CDR may come already decoded.
+    fn index(
+        &mut self,
+        _: &dyn RowsRead,
+        _: Table,
+        _: &[Change],
+        _: Option<&CdrRow>,
+    ) -> Result<(), CopyError> {
         Ok(())
     }
 }

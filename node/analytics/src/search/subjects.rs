@@ -91,17 +91,28 @@ fn describe<R: Serialize + DeserializeOwned + 'static, K: RowKey>(
     key: &[u8],
     value: &[u8],
 ) -> Document {
+    match declared.decode(key, value) {
+        Some(row) => describe_row(declared, rows, key, value, &row),
+        None => mentions(value),
+    }
+}
+
+/// The document of `row`, which was decoded from `value`.
+pub(super) fn describe_row<R: Serialize + DeserializeOwned + 'static, K: RowKey>(
+    declared: &Declaration<R, K>,
+    rows: &dyn RowsRead,
+    key: &[u8],
+    value: &[u8],
+    row: &R,
+) -> Document {
     let mut document = mentions(value);
-    let Some(row) = declared.decode(key, value) else {
-        return document;
-    };
     let at = Context {
         site: &NO_SITE,
         rows: &NoRows,
         key,
     };
     if let Subject::Own(identity, _) = declared.subject {
-        let identity = identity(&at, &row);
+        let identity = identity(&at, row);
         document.add_all(Field::Customer, identity.customer);
         document.add_all(
             Field::Address,
@@ -111,7 +122,7 @@ fn describe<R: Serialize + DeserializeOwned + 'static, K: RowKey>(
             .numbers
             .iter()
             .for_each(|number| document.add_number(number));
-    } else if let Some((table, key)) = declared.parent_of(&at, &row) {
+    } else if let Some((table, key)) = declared.parent_of(&at, row) {
         document.add(Field::Parent, link(table, &key));
     }
     if matches!(
@@ -126,8 +137,8 @@ fn describe<R: Serialize + DeserializeOwned + 'static, K: RowKey>(
             None
         });
     }
-    add_custom(&mut document, rows, &row);
-    add_searchable(&mut document, &row);
+    add_custom(&mut document, rows, row);
+    add_searchable(&mut document, row);
     document
 }
 

@@ -312,7 +312,8 @@ impl Query {
 
 /// Up to `count` digits from the end of a text, without its other characters.
 pub fn last_digits(text: &str, count: usize) -> String {
-    let mut digits: String = text.chars().filter(char::is_ascii_digit).collect();
+    let mut digits = text.to_owned();
+    digits.retain(|letter| letter.is_ascii_digit());
     digits.drain(..digits.len().saturating_sub(count));
     digits
 }

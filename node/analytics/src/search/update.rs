@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use rusqlite::{Connection, Result};
+use strowger_core::call::cdr::CdrRow;
 use strowger_core::ids::CallId;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::decode_row;
-use strowger_core::tables::calls::RECORDING;
+use strowger_core::tables::calls::{CDR, RECORDING};
 use strowger_core::tables::conversations::{CLOSED_CONVERSATION, CONVERSATION};
 
 use super::store::{self, Collection};
@@ -34,13 +35,18 @@ pub(crate) fn sources() -> &'static [Table] {
     &SOURCES
 }
 
-/// Replaces the documents of changed rows, which are in key order.
+/// Replaces the documents of changed rows, which are in key order. `cdr` is the decoded row of a single change.
 pub(crate) fn update(
     db: &Connection,
     rows: &dyn RowsRead,
     table: Table,
     changes: &[Change],
+    cdr: Option<&CdrRow>,
 ) -> Result<()> {
+    if let (Some(cdr), [(key, Some(value))]) = (cdr, changes) {
+        let document = subjects::describe_row(&CDR, rows, key, value, cdr);
+        return replace_call(db, rows, key, Some(document));
+    }
     update_subjects(db, rows, table, changes)?;
     let leading_ids = changes
         .iter()
@@ -83,14 +89,24 @@ fn update_subjects(
         let document = value
             .as_ref()
             .map(|value| (declared.describe)(rows, key, value));
-        if table != Table::Cdr {
+        if table == Table::Cdr {
+            replace_call(db, rows, key, document)?;
+        } else {
             store::replace_row(db, table, key, document)?;
-            continue;
         }
-        Collection::Calls.replace(db, trailing_id(key), document.as_ref())?;
-        if let Some(call) = document.and_then(|document| document.erased_call) {
-            mark_recordings(db, rows, call)?;
-        }
+    }
+    Ok(())
+}
+
+fn replace_call(
+    db: &Connection,
+    rows: &dyn RowsRead,
+    key: &[u8],
+    document: Option<Document>,
+) -> Result<()> {
+    Collection::Calls.replace(db, trailing_id(key), document.as_ref())?;
+    if let Some(call) = document.and_then(|document| document.erased_call) {
+        mark_recordings(db, rows, call)?;
     }
     Ok(())
 }

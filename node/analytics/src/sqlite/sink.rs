@@ -1,6 +1,7 @@
 //! The feed's SQL for SQLite.
 
 use rusqlite::{Connection, ToSql, params_from_iter};
+use strowger_core::call::cdr::CdrRow;
 use strowger_core::ports::{RowsRead, Table};
 
 use crate::feed::{
@@ -49,6 +50,15 @@ pub(super) fn load(db: &Connection, identity: &str) -> rusqlite::Result<Option<C
     Ok(text.as_deref().and_then(Checkpoint::from_json))
 }
 
+/// True if the source of any row lies between the lowest and the highest of `keys`, inclusive.
+fn has_rows_between(db: &Connection, table: &str, keys: &[SourceKey]) -> rusqlite::Result<bool> {
+    let (Some(lowest), Some(highest)) = (keys.iter().min(), keys.iter().max()) else {
+        return Ok(false);
+    };
+    let sql = format!("SELECT 1 FROM \"{table}\" WHERE _source BETWEEN ? AND ?");
+    db.prepare_cached(&sql)?.exists([lowest, highest])
+}
+
 pub(super) struct SqliteSink<'a>(pub &'a Connection);
 
 impl Sink for SqliteSink<'_> {
@@ -83,6 +93,8 @@ impl Sink for SqliteSink<'_> {
                 .prepare_cached(&format!("DELETE FROM \"{name}\" WHERE {condition}"))
         };
         match old {
+            // New history sorts last, so one probe usually saves a DELETE per key.
+            Selection::Keys(keys) if !has_rows_between(self.0, name, keys)? => {}
             Selection::Keys(keys) => {
                 let mut statement = delete("_source = ?")?;
                 for key in keys {
@@ -116,7 +128,36 @@ impl Sink for SqliteSink<'_> {
         rows: &dyn RowsRead,
         table: Table,
         changes: &[Change],
+        cdr: Option<&CdrRow>,
     ) -> Result<(), CopyError> {
-        Ok(search::update(self.0, rows, table, changes)?)
+        Ok(search::update(self.0, rows, table, changes, cdr)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn replace_deletes_exactly_the_selected_keys() {
+        let table = tables::find("calls").expect("declared");
+        for (keys, left) in [
+            (vec![], 2),
+            (vec![5, 6], 2),
+            (vec![1, 5], 2),
+            (vec![4, 5], 1),
+            (vec![2, 1], 1),
+            (vec![2], 1),
+        ] {
+            let db = Connection::open_in_memory().expect("opened");
+            db.execute_batch(
+                "CREATE TABLE calls (_source BLOB); INSERT INTO calls VALUES (x'02'), (x'04')",
+            )
+            .expect("created");
+            let old = Selection::Keys(keys.iter().map(|key| vec![*key]).collect());
+            SqliteSink(&db).replace(table, &old, &[]).expect("replaced");
+            let count = db.query_row("SELECT count(*) FROM calls", (), |row| row.get::<_, i64>(0));
+            assert_eq!(count.expect("counted"), left, "{keys:?}");
+        }
     }
 }

@@ -1,11 +1,13 @@
 //! Which replicated rows project to what, and which depend on others.
 
 use std::fmt;
+use std::sync::LazyLock;
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use serde::de::DeserializeOwned;
+use strowger_core::call::cdr::CdrRow;
 use strowger_core::crm::PastContact;
 use strowger_core::crm::merge::merged_id_of;
 use strowger_core::encoding::decode;
@@ -18,6 +20,22 @@ use super::{ALL, TableDecl, Value, agents, calls, conversations, crm, leads, rev
 
 /// Raise it when a projection gives other values for the same columns.
 const REVISION: u32 = 1;
+
+/// The constant part of the fingerprint, which every batch computes.
+static SCHEMA: LazyLock<String> = LazyLock::new(|| {
+    let tables: Vec<String> = ALL
+        .iter()
+        .map(|table| {
+            let columns: Vec<_> = table
+                .columns
+                .iter()
+                .map(|column| (column.name, column.kind))
+                .collect();
+            format!("{} {columns:?} {:?}", table.name, table.indexes)
+        })
+        .collect();
+    tables.concat()
+});
 
 /// The replicated tables that yield rows or have dependents.
 pub const SOURCES: &[Table] = &[
@@ -89,14 +107,7 @@ impl Projector {
             )
             .as_bytes(),
         );
-        for table in ALL {
-            let columns: Vec<_> = table
-                .columns
-                .iter()
-                .map(|column| (column.name, column.kind))
-                .collect();
-            hasher.update(format!("{} {columns:?} {:?}", table.name, table.indexes).as_bytes());
-        }
+        hasher.update(SCHEMA.as_bytes());
         hasher.finalize().to_string()
     }
 
@@ -112,7 +123,7 @@ impl Projector {
         value: &[u8],
     ) -> Result<Vec<Row>, UnreadableRow> {
         Ok(match table {
-            Table::Cdr => calls::project(self, rows, &read(value)?),
+            Table::Cdr => self.project_cdr(rows, &read(value)?),
             Table::Conversation | Table::ClosedConversation => {
                 conversations::project(self, rows, &read(value)?)
             }
@@ -131,6 +142,10 @@ impl Projector {
             Table::Site if site::is_current(rows, key) => site::project(&read(value)?),
             _ => Vec::new(),
         })
+    }
+
+    pub(crate) fn project_cdr(&self, rows: &dyn RowsRead, cdr: &CdrRow) -> Vec<Row> {
+        calls::project(self, rows, cdr)
     }
 
     pub(super) fn local(&self, at: TimeMs) -> DateTime {

@@ -31,7 +31,12 @@ pub enum Value {
 
 /// An instant as SQLite stores it: in UTC, and comparable with the results of its date functions.
 pub fn format_time(at: TimeMs) -> String {
-    at.rfc3339().trim_end_matches('Z').replacen('T', " ", 1)
+    let mut text = at.rfc3339();
+    text.truncate(text.trim_end_matches('Z').len());
+    if let Some(separator) = text.find('T') {
+        text.replace_range(separator..=separator, " ");
+    }
+    text
 }
 
 impl Value {
