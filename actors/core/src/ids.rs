@@ -32,21 +32,21 @@ pub struct ParseIdError {
 /// Crockford base 32: no I, L, O, U.
 const ALPHABET: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 /// Digits needed for 64 bits.
-const WIDTH: u32 = 13;
+const WIDTH: usize = 13;
 /// Bits of a minted id that number the things one log entry made. The end of a node needs the most:
 /// one entry writes a record for each of its calls.
 const MINT_BITS: u32 = 16;
 
 fn write_base32(value: u64, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-    for place in (0..WIDTH).rev() {
+    let mut text = [0; WIDTH];
+    for (place, byte) in text.iter_mut().rev().enumerate() {
         let digit = (value >> (place * 5)) & 31;
-        let byte = ALPHABET
+        *byte = ALPHABET
             .get(usize::try_from(digit).unwrap_or(0))
             .copied()
             .unwrap_or(b'0');
-        fmt::Write::write_char(out, char::from(byte))?;
     }
-    Ok(())
+    out.write_str(str::from_utf8(&text).map_err(|_| fmt::Error)?)
 }
 
 fn read_base32(text: &str) -> Option<u64> {

@@ -177,7 +177,15 @@ pub fn redact_numbers(text: &str, is_meant: impl Fn(&str) -> bool) -> Option<Str
         }
         let ends = ends_of_groups(bytes, at);
         let is_it = |end: &&usize| {
-            let number = digits(&text[at..**end]);
+            // Most candidates are parts of IP addresses, so reject short ones without allocating.
+            let candidate = &text[at..**end];
+            let significant = candidate
+                .bytes()
+                .filter(|byte| matches!(byte, b'0'..=b'9' | b'+'));
+            if significant.count() < DIGITS_MIN {
+                return false;
+            }
+            let number = digits(candidate);
             number.len() >= DIGITS_MIN && is_meant(&number)
         };
         // The longest first: a shorter one may be the beginning of another number.
@@ -278,10 +286,14 @@ fn ends_of_groups(bytes: &[u8], at: usize) -> Vec<usize> {
 /// The digits of a number as people write it, with the `+` before them.
 fn digits(number: &str) -> String {
     // In `+49 (0)30 …` the prefix in brackets is dialled inside the country only.
-    let number = number.replace("(0)", "");
-    let digits = number.chars().filter(char::is_ascii_digit);
-    let plus = number.starts_with('+').then_some('+');
-    plus.into_iter().chain(digits).collect()
+    let mut number = if number.contains('(') {
+        number.replace("(0)", "")
+    } else {
+        number.to_owned()
+    };
+    let mut has_plus = number.starts_with('+');
+    number.retain(|letter| std::mem::take(&mut has_plus) || letter.is_ascii_digit());
+    number
 }
 
 #[cfg(test)]

@@ -184,6 +184,10 @@ impl<R: StateRow> StoredTable for RowTable<R> {
     }
 
     fn write_changes(&mut self, writer: &mut Writer<'_>) {
+        // An entry leaves most tables untouched.
+        if self.changed.is_empty() && self.fresh.is_empty() {
+            return;
+        }
         self.fresh.clear();
         for key in std::mem::take(&mut self.changed) {
             match self.rows.get(&key) {
