@@ -326,6 +326,8 @@ fn options() -> Options {
     // One budget for the memtables of all column families, so that a burst of writes adds little memory.
     options.set_db_write_buffer_size(32 << 20);
     options.set_max_background_jobs(2);
+    // A writer usually waits for the log's fsync, which outlasts any spinning.
+    options.set_enable_write_thread_adaptive_yield(false);
     // By default the engine silently ends the write-ahead log at the first damaged record, and
     // acknowledged entries after it would be lost without notice. In this mode only an incomplete
     // record at the very end may be missing; it was never acknowledged.
