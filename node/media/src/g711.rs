@@ -32,6 +32,8 @@ const MU_BIAS: i32 = 0x84;
 
 static MU_TO_LINEAR: [i16; 256] = table_linear(Law::Mu);
 static A_TO_LINEAR: [i16; 256] = table_linear(Law::A);
+/// Indexed by a sample's upper 13 bits.
+static LINEAR_TO_A: [u8; 8_192] = table_encode_a();
 static MU_TO_A: [u8; 256] = table_transcode(Law::Mu, Law::A);
 static A_TO_MU: [u8; 256] = table_transcode(Law::A, Law::Mu);
 
@@ -39,7 +41,7 @@ static A_TO_MU: [u8; 256] = table_transcode(Law::A, Law::Mu);
 pub(crate) const fn encode(law: Law, sample: i16) -> u8 {
     match law {
         Law::Mu => encode_mu(sample),
-        Law::A => encode_a(sample),
+        Law::A => LINEAR_TO_A[(sample.cast_unsigned() >> 3) as usize],
     }
 }
 
@@ -120,6 +122,16 @@ const fn decode_a(byte: u8) -> i16 {
     }) as i16
 }
 
+const fn table_encode_a() -> [u8; 8_192] {
+    let mut table = [0; 8_192];
+    let mut index: u16 = 0;
+    while index < 8_192 {
+        table[index as usize] = encode_a((index << 3).cast_signed());
+        index += 1;
+    }
+    table
+}
+
 const fn table_linear(law: Law) -> [i16; 256] {
     let mut table = [0; 256];
     let mut byte = 0;
@@ -184,6 +196,11 @@ mod tests {
                 assert!(error <= allowed, "{law:?} {sample} is off by {error}");
             }
         }
+    }
+
+    #[test]
+    fn the_a_law_table_matches_the_formula() {
+        assert!((i16::MIN..=i16::MAX).all(|sample| encode(Law::A, sample) == encode_a(sample)));
     }
 
     #[test]

@@ -359,9 +359,10 @@ impl Take {
                 }
                 *next += FRAME;
             }
-            let pairs = first.into_iter().zip(second);
+            let pairs: [[u8; 2]; FRAME] = std::array::from_fn(|n| [first[n], second[n]]);
             self.sound
-                .extend(pairs.flat_map(|(one, other)| [one, other]));
+                .reserve_exact(PASSAGE_BYTES.saturating_sub(self.sound.len()));
+            self.sound.extend_from_slice(pairs.as_flattened());
             self.due += FRAME_TIME;
             if self.sound.len() >= PASSAGE_BYTES {
                 self.give(outlet);
