@@ -117,7 +117,7 @@ pub const KEEPALIVE_PACKETS: u32 = 10;
 
 /// A worker with so many legs reads them once for each [`TICK`]. That saves four of five wake-ups, and a packet
 /// waits half a tick on average.
-pub const CROWDED_LEGS: usize = 32;
+pub const CROWDED_LEGS: usize = 16;
 
 /// Legs whose packets the kernel can relay at once (2.7 MB). The workers relay those of all others.
 pub const LANES: u32 = 8_192;
