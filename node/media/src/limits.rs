@@ -13,6 +13,9 @@ pub const LEGS_PER_WORKER_MAX: usize = 16_384;
 /// a sixth as much.
 pub const TRANSCODING_LOAD_PERCENT_MAX: u32 = 60;
 
+/// Load reserved for a new transcoded call until it is measured. It covers Opus on a slow core.
+pub const TRANSCODING_RESERVED_PERCENT: usize = 2;
+
 /// Load from which new calls are refused. The rest is left to calls that still ring, transfers and emergency calls.
 pub const LOAD_PERCENT_MAX: u32 = 80;
 

@@ -60,8 +60,7 @@ impl LoadMeter {
     }
 }
 
-/// Transcoded calls that were admitted too recently to show in the load. Each counts as one percent of a thread, the
-/// cost of Opus, so that a burst cannot overshoot the limit.
+/// Transcoded calls that were admitted too recently to show in the load. They keep a burst from overshooting the limit.
 #[derive(Debug, Default)]
 pub(crate) struct Reservations(VecDeque<Instant>);
 
@@ -74,6 +73,7 @@ impl Reservations {
     pub(crate) fn percent(&mut self, workers: usize, now: Instant) -> u32 {
         self.0
             .retain(|at| now.saturating_duration_since(*at) < limits::LOAD_WINDOW * 2);
-        u32::try_from(self.0.len() / workers.max(1)).unwrap_or(u32::MAX)
+        let reserved = self.0.len() * limits::TRANSCODING_RESERVED_PERCENT;
+        u32::try_from(reserved / workers.max(1)).unwrap_or(u32::MAX)
     }
 }
