@@ -5,21 +5,22 @@ use std::fmt::Display;
 
 /// Processor time of all its threads so far, in ms. The kernel counts it in steps of 10 ms.
 pub fn cpu_ms(process: impl Display) -> f64 {
-    cpu_ms_if_running(process).expect("the process runs")
+    cpu_ms_if_running(process, false).expect("the process runs")
 }
 
-/// The same, summed over all processes of this machine and the threads of its kernel. Those that have ended are
-/// missing. The idle time of the processors is no measure for this: some virtual machines only sample it.
+/// The same, summed over all processes of this machine and the threads of its kernel. Exited processes count
+/// through their parents. The idle time of the processors is no measure for this: some virtual machines only sample it.
 pub fn machine_cpu_ms() -> f64 {
     let all = std::fs::read_dir("/proc").expect("Linux has it").flatten();
     let numbers = all.filter_map(|one| one.file_name().to_str()?.parse::<u32>().ok());
-    numbers.filter_map(cpu_ms_if_running).sum()
+    numbers.filter_map(|pid| cpu_ms_if_running(pid, true)).sum()
 }
 
-fn cpu_ms_if_running(process: impl Display) -> Option<f64> {
+fn cpu_ms_if_running(process: impl Display, with_children: bool) -> Option<f64> {
     let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
     let (_, after) = stat.rsplit_once(')')?;
-    let steps = after.split_whitespace().skip(11).take(2);
+    let fields = if with_children { 4 } else { 2 };
+    let steps = after.split_whitespace().skip(11).take(fields);
     let steps = steps.map(|field| field.parse::<f64>().expect("a number"));
     Some(steps.sum::<f64>() * 10.0)
 }

@@ -173,7 +173,7 @@ pub fn wait_until_idle(timeout: Duration) -> f64 {
     }
 }
 
-/// The larger of two readings: process times miss short-lived processes and other containers, and some virtual
+/// The larger of two readings: process times miss other containers, and some virtual
 /// machines only sample `/proc/stat`.
 fn background_percent() -> f64 {
     let read = || {

@@ -20,6 +20,7 @@ use crate::workload::{SRTP, customer, login, trunk};
 
 const QUEUE: &str = "4008";
 const CUSTOMERS: u32 = 10_000;
+const PHONES_NICE: i32 = -10;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A server whose agents are ready. The fields are in drop order.
@@ -85,10 +86,15 @@ impl Centre {
     }
 
     fn new(server: Server, agents: u32, desktops: Desktops, recordings: Recordings) -> Self {
+        // The phones' threads inherit this priority. If they starved, the server would be offered less audio.
+        let is_raised = rustix::process::nice(PHONES_NICE).is_ok();
         let phones = LightTalks::start(Options {
             number: None,
             srtp: Some((SRTP.key, SRTP.sender)),
         });
+        if is_raised {
+            rustix::process::nice(-PHONES_NICE).expect("priority can be lowered");
+        }
         let agent = |n| Pair {
             server: server.balanced_address(n),
             caller: customer(n),
