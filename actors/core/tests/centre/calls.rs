@@ -1,5 +1,6 @@
 //! Calls between phones: how each path ends, for the caller and in the record.
 
+use strowger_core::call::hangup_prompt::HangupPrompt;
 use strowger_core::call::quality::LegQuality;
 use strowger_core::call::reconcile::LegPhase;
 use strowger_core::call::stage::{Bridged, Stage};
@@ -13,6 +14,7 @@ use strowger_core::srtp::MediaKind;
 use strowger_core::state::State;
 use strowger_core::state::command::{Action, Command, Observation, Rejection, Reply};
 use strowger_core::state::engine::machine::{decode_command, is_proposer_local};
+use strowger_core::time::TimeMs;
 
 use crate::harness::{Phone, World, answered, ended, held, refusal};
 
@@ -574,4 +576,44 @@ fn caller_whom_the_node_refuses_has_not_given_up() {
     let leg = world.caller_leg(call);
     world.ends(call, leg, Cause::FAILURE);
     assert_eq!(world.cdr(call).disposition, Disposition::Failed);
+}
+
+#[test]
+fn a_call_is_unconfirmed_until_its_owner_admits_it() {
+    let mut world = World::new();
+    world.invite_at(1, "1005", "4008");
+    let (_, batch) = world.log.last().expect("an entry");
+    let Some(Command::CallArrived(mut arrived)) = decode_command(&batch[0].command) else {
+        panic!("not an INVITE");
+    };
+    let received_at = Some(TimeMs(world.now));
+    (arrived.sip_call_id, arrived.received_at) = ("second".to_owned(), received_at);
+    let Reply::Call { call, .. } = world.propose(Command::CallArrived(arrived)) else {
+        panic!("the call was refused");
+    };
+    assert_eq!(world.row(call).unconfirmed_since, received_at);
+    let leg = world.row(call).legs[0].id;
+    world.observe(call, vec![Observation::Admitted { leg }]);
+    assert_eq!(world.row(call).unconfirmed_since, None);
+}
+
+#[test]
+fn only_a_waiting_caller_has_a_hangup_prompt() {
+    let mut world = World::at_work(&[]);
+    for (to, expected) in [("4008", Some(HangupPrompt::Music)), ("1002", None)] {
+        let call = world.call("1001", to);
+        let (leg, prompt) = (world.row(call).legs[0].id, HangupPrompt::Music);
+        world.observe(call, vec![Observation::HungUpDuring { leg, prompt }]);
+        world.leaves(call);
+        assert_eq!(world.cdr(call).hangup_prompt, expected, "{to}");
+    }
+}
+
+#[test]
+fn an_ami_user_event_stays_out_of_the_event_log() {
+    let mut world = World::new();
+    let before = world.events().len();
+    let headers = vec![("UserEvent".to_owned(), "ScreenPop".to_owned())];
+    assert_eq!(world.act(Action::UserEvent(headers)), Reply::Done);
+    assert_eq!(world.events().len(), before);
 }

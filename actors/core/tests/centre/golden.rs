@@ -17,6 +17,8 @@ use crate::rows::Copy;
 
 /// The enums whose variants are commands or subcommands end in one of these.
 const COMMAND_ENUMS: [&str; 4] = ["Command::", "Action::", "Change::", "Observation::"];
+/// These end alike, but are data in rows.
+const ROW_ENUMS: [&str; 3] = ["ImportedChange::", "ManualAction::", "SweepAction::"];
 
 fn file(level: u32) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/centre/golden-{level}.log"))
@@ -63,6 +65,7 @@ fn verify(text: &str, level: u32) {
         .filter(|(_, since)| level > 1 && **since == level);
     let missing: Vec<&str> = added
         .map(|(name, _)| *name)
+        .filter(|name| !ROW_ENUMS.iter().any(|kind| name.starts_with(kind)))
         .filter(|name| {
             COMMAND_ENUMS.iter().any(|kind| name.contains(kind)) && !covered.contains(*name)
         })

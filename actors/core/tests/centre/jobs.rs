@@ -123,6 +123,12 @@ fn removed_targets_keep_their_jobs() {
     world.apply_site(integrated_site(), 2);
     change(&mut world, retry);
     assert_eq!((dead_letters(&world), orphaned(&world)), (0, 0));
+    let claim = JobStatus::new(status.job.clone(), JobState::Running, "");
+    assert_eq!(change(&mut world, JobChange::Record(claim)), Reply::Done);
+    assert_eq!(
+        rows(&world, JobKind::Webhook)[0].status.state,
+        JobState::Running
+    );
     change(&mut world, JobChange::Done(status.job.item));
     assert_eq!(rows(&world, JobKind::Webhook), []);
 }

@@ -163,6 +163,25 @@ fn kept_messages_outlast_retention_but_not_erasure() {
 }
 
 #[test]
+fn a_message_is_kept_and_released_by_command() {
+    let mut world = world();
+    leaves_message(&mut world, "1005", "1002", 3_000);
+    let stored = |world: &World| {
+        world
+            .state(|state| state.messages.values().next().cloned())
+            .expect("a message")
+    };
+    for is_kept in [true, false] {
+        world.propose(Command::Message {
+            tenant: tenant(),
+            message: stored(&world).id,
+            change: VoicemailChange::Keep(is_kept),
+        });
+        assert_eq!(stored(&world).is_kept, is_kept);
+    }
+}
+
+#[test]
 fn the_temporary_greeting_overrides_busy_and_unavailable() {
     let mut world = world();
     world.act(Action::DoNotDisturb {
