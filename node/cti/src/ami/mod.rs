@@ -272,6 +272,7 @@ impl Manager {
                 }
                 Ok(())
             }
+            "challenge" => Err("Already authenticated".into()),
             "login" => response.done("Already authenticated"),
             _ => {
                 let name = request.get("Action").ok_or("Missing action in request")?;
