@@ -13,10 +13,10 @@ use std::time::Duration;
 
 use serde_json::json;
 use strowger_tests::daemon::Daemon;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{eventually, within_time};
 
 use self::cti::Protocol;
-use self::fixture::{Fixture, USER_PASSWORD, send};
+use self::fixture::{Fixture, SOON, USER_PASSWORD, send};
 use self::interface::Interface;
 
 #[test]
@@ -62,16 +62,29 @@ fn level_1_interface_is_still_there() {
 
 #[test]
 fn level_2_has_rows_in_every_table() {
-    let fixture = Fixture::resume("level-2");
+    assert_tables("level-2", &[]);
+}
+
+/// Every check of a fixture of level 3 or later.
+fn assert_fixture(format: &str) {
+    assert_tables(format, &tables::EMPTY_FROM_LEVEL_3);
+    assert_complete(&Fixture::resume(format), "n1");
+    assert_backup_restores(format);
+    Fixture::resume(format).assert_calls_get_cdrs("busy-backup");
+    assert_interface(&Fixture::resume(format));
+}
+
+fn assert_tables(format: &str, exempt: &[(&str, &str)]) {
+    let fixture = Fixture::resume(format);
     let recorded = fixture.read_committed("tables.txt");
     let names = recorded.lines().filter_map(|line| line.split(' ').next());
     let counts = tables::count_rows(&fixture, "n1", names);
     assert_eq!(tables::to_text(&counts), recorded);
-    tables::assert_filled(&counts, &[]);
+    tables::assert_filled(&counts, exempt);
 
     fixture.restore("backup");
     let restored = tables::count_rows(&fixture, "restored", counts.keys().copied());
-    tables::assert_filled(&restored, &tables::NOT_RESTORED);
+    tables::assert_filled(&restored, &[exempt, &tables::NOT_RESTORED].concat());
 }
 
 #[test]
@@ -81,7 +94,11 @@ fn level_2_data_directory_opens() {
 
 #[test]
 fn level_2_backup_restores() {
-    let fixture = Fixture::resume("level-2");
+    assert_backup_restores("level-2");
+}
+
+fn assert_backup_restores(format: &str) {
+    let fixture = Fixture::resume(format);
     fixture.restore("backup");
     assert_complete(&fixture, "restored");
 }
@@ -169,6 +186,11 @@ fn assert_interface(fixture: &Fixture) {
     for protocol in Protocol::ALL {
         current.add_requests(protocol, token.trim(), &released.names(protocol.scope()));
     }
+    // Some metrics have no sample until the reporting database is open.
+    within_time(SOON, || {
+        current.add_metrics(&node.api().get("/metrics").ok()?.text);
+        released.missing_from(&current).is_empty().then_some(())
+    });
     let gone = released.missing_from(&current);
     assert!(gone.is_empty(), "released names are gone: {gone:#?}");
 }

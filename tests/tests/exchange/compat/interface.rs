@@ -157,7 +157,7 @@ impl Interface {
     }
 
     /// Every metric family, and the labels of those that have samples.
-    fn add_metrics(&mut self, text: &str) {
+    pub fn add_metrics(&mut self, text: &str) {
         for line in text.lines() {
             if let Some(family) = line.strip_prefix("# TYPE ") {
                 let (name, kind) = family.split_once(' ').expect("a name and a type");

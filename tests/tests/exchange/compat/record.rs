@@ -20,13 +20,13 @@ use super::fixture::{Fixture, USER_PASSWORD, response, send};
 use super::interface::Interface;
 use super::tables;
 
-/// A month ends between the two days, so that a statement is issued.
-const FRIDAY: &str = "2025-01-31T16:00:00+08:00";
-const SATURDAY: &str = "2025-02-01T10:00:00+08:00";
+/// A month ends between the two days, so that a statement is issued. Nodes distrust a clock before 2026.
+const FRIDAY: &str = "2026-07-31T16:00:00+08:00";
+const SATURDAY: &str = "2026-08-01T10:00:00+08:00";
 /// Some background jobs run once a minute.
 const JOB_TIMEOUT: Duration = Duration::from_secs(90);
 
-const SITE_FILES: [(&str, &str); 7] = [
+const SITE_FILES: [(&str, &str); 8] = [
     (
         "users.csv",
         "extension,password\n1001,fixture-secret-1001\n1002,fixture-secret-1002\n\
@@ -48,7 +48,11 @@ const SITE_FILES: [(&str, &str); 7] = [
     ),
     (
         "shifts.csv",
-        "agent,date,start,end,activity\na1,2025-02-03,08:00,16:30,\na1,2025-02-03,12:00,12:30,lunch\n",
+        "agent,date,start,end,activity\na1,2026-08-03,08:00,16:30,\na1,2026-08-03,12:00,12:30,lunch\n",
+    ),
+    (
+        "leads.csv",
+        "number,name,plan\n62340007,Wu,gold\n62340008,赵敏,basic\n",
     ),
     ("shared.secret", "fixture-shared-secret-0123456789abcdef"),
     ("sms.secret", "fixture1"),
@@ -57,7 +61,13 @@ const SITE_FILES: [(&str, &str); 7] = [
 #[test]
 #[ignore = "make fixtures"]
 fn released_programs_write_a_fixture() {
-    let mut fixture = Fixture::empty(&std::env::var("FORMAT").expect("FORMAT names the fixture"));
+    let format = std::env::var("FORMAT").expect("FORMAT names the fixture");
+    record(&format);
+    super::assert_fixture(&format);
+}
+
+fn record(format: &str) {
+    let mut fixture = Fixture::empty(format);
     assert!(
         !fixture.committed("").exists(),
         "a recorded fixture is never replaced"
@@ -90,10 +100,7 @@ fn released_programs_write_a_fixture() {
 
     let names = tables::declared();
     let counts = tables::count_rows(&fixture, "n1", names.iter().map(String::as_str));
-    tables::assert_filled(
-        &counts,
-        &[("attachment_chunk", "only level 2 stores content in rows")],
-    );
+    tables::assert_filled(&counts, &tables::EMPTY_FROM_LEVEL_3);
     write_archive(&fixture);
     for (name, text) in [
         ("responses.json", responses),
@@ -138,6 +145,7 @@ fn second_day(fixture: &Fixture, api: &Api) {
         &format!(
             "recording remove {archived}
              customer erase --number 62340006 --yes
+             list import offer site/leads.csv --name march --paused
              shift import site/shifts.csv
              blocklist add 62346666 --reason spam
              ban add 198.51.100.0/24 --for 7d --reason scanner
@@ -184,7 +192,7 @@ fn store_customers(fixture: &Fixture) {
          customer edit C5 --new name=Anna number=62340005 email=anna@example.com
          customer merge C5 C1
          record set product WM-7 model=Washer
-         record set purchase P1 customer=C1 product=WM-7 date=2025-01-02 price=499
+         record set purchase P1 customer=C1 product=WM-7 date=2026-07-02 price=499
          case open complaint --customer C1 '漏水: it leaks' --due 2099-01-01
          task add check --customer C1 --why 'wants an offer'
          optout add +861062347777 --why letter",

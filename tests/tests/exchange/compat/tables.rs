@@ -24,6 +24,19 @@ const EMPTY: [(&str, &str); 5] = [
     ),
 ];
 
+/// The further tables that are empty from level 3 on.
+pub const EMPTY_FROM_LEVEL_3: [(&str, &str); 3] = [
+    ("attachment_chunk", "only level 2 stores content in rows"),
+    (
+        "dead_letter",
+        "only level 2 stores dead letters apart from jobs",
+    ),
+    (
+        "quarantine",
+        "needs a panic, which only a debug build can inject",
+    ),
+];
+
 /// The further tables that a restore empties.
 pub const NOT_RESTORED: [(&str, &str); 2] = [
     (

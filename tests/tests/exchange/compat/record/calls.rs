@@ -52,6 +52,7 @@ pub fn place_all(fixture: &Fixture, api: &Api) {
 
     back_up_during_calls(fixture, api);
     fixture.cli("n1", "agent sign-out a1");
+    change_voicemail_pin(api);
     leave_voicemail(api);
     train(fixture, api);
     subscribe_to_blf();
@@ -77,6 +78,21 @@ fn back_up_during_calls(fixture: &Fixture, api: &Api) {
     std::thread::sleep(TALK);
     back_up(fixture, "busy-backup");
     hang_up(api, [answered, abandoned, outbound]);
+}
+
+fn change_voicemail_pin(api: &Api) {
+    let owner = registered("1002");
+    let call = owner.call(SERVER, "*97");
+    assert!(call.answered(SOON), "{:?}", call.view());
+    call.audio().dial("054711#");
+    std::thread::sleep(Duration::from_secs(4));
+    call.audio().dial("4711#");
+    eventually(SOON, "the PIN is stored", || {
+        api.list("/v1/mailboxes")?
+            .into_iter()
+            .find(|mailbox| mailbox["pin_changed"] == true)
+    });
+    hang_up(api, [call]);
 }
 
 fn leave_voicemail(api: &Api) {
