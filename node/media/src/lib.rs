@@ -32,7 +32,7 @@
 //! | [`webrtc`] | browsers as far ends: the way to them, and their keys |
 //! | `coder` | their sound: `g711`, `g722`, `opus`, and `half_band` between the first two |
 //! | `kernel` | the kernel relays the ordinary packets of talks, also for a moment after this process has died |
-//! | `socket` | system calls; with `ebpf::system` the only unsafe code |
+//! | `socket` | system calls; with `ebpf::system` and `ring::zeroed` the only unsafe code |
 //! | [`simulated`] | engine and recorder on the time of a test |
 //!
 //! RFC 3550 (RTP, RTCP), RFC 3551 (payload types), RFC 4733 (telephone events), RFC 4961

@@ -45,8 +45,7 @@ impl AudioRing {
         assert!(length.is_power_of_two());
         Self {
             start,
-            // Converted in place, so the pages are faulted in as audio arrives, not all at once during a failover.
-            samples: vec![0; length].into_iter().map(AtomicI16::new).collect(),
+            samples: zeroed(length),
             end: AtomicI64::new(0),
             closed_gates: Mutex::default(),
         }
@@ -138,6 +137,13 @@ impl AudioRing {
     pub(crate) fn set_end(&self, place: i64) {
         self.end.store(place, Ordering::Release);
     }
+}
+
+/// Its pages are faulted in as audio arrives, not all at once during a failover. Collecting zeros would touch them.
+#[allow(unsafe_code)]
+fn zeroed(length: usize) -> Box<[AtomicI16]> {
+    // SAFETY: `AtomicI16` has the bit validity of `i16`, so zero bytes are a valid value.
+    unsafe { Box::<[AtomicI16]>::new_zeroed_slice(length).assume_init() }
 }
 
 fn cell(cells: &[AtomicI16], place: i64) -> &AtomicI16 {
