@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use rustix::process::getpriority_process;
 use rustix::thread::{CpuSet, sched_getaffinity};
 use tokio::time::Instant;
 
@@ -46,16 +47,24 @@ impl CpuLoad {
 fn read_idle_time() -> Option<Duration> {
     let allowed = sched_getaffinity(None).ok()?;
     let stat = std::fs::read_to_string("/proc/stat").ok()?;
-    mean_idle_time(&stat, |cpu| cpu < CpuSet::MAX_CPU && allowed.is_set(cpu))
+    let preempts_niced = getpriority_process(None).ok()? <= 0;
+    mean_idle_time(&stat, preempts_niced, |cpu| {
+        cpu < CpuSet::MAX_CPU && allowed.is_set(cpu)
+    })
 }
 
-/// Includes I/O wait. A tickless kernel measures these two columns, but only samples the others.
-fn mean_idle_time(stat: &str, is_allowed: impl Fn(usize) -> bool) -> Option<Duration> {
+/// Includes I/O wait, and with `preempts_niced` also background work such as reports.
+fn mean_idle_time(
+    stat: &str,
+    preempts_niced: bool,
+    is_allowed: impl Fn(usize) -> bool,
+) -> Option<Duration> {
     let idle_ticks = |line: &str| {
         let mut fields = line.strip_prefix("cpu")?.split(' ');
         let cpu = fields.next()?.parse().ok()?;
-        let mut ticks = fields.skip(3).map_while(|field| field.parse::<u64>().ok());
-        is_allowed(cpu).then_some(ticks.next()? + ticks.next()?)
+        let mut ticks = fields.map_while(|field| field.parse::<u64>().ok());
+        let (niced, idle, iowait) = (ticks.nth(1)?, ticks.nth(1)?, ticks.next()?);
+        is_allowed(cpu).then_some(idle + iowait + niced * u64::from(preempts_niced))
     };
     let per_cpu = stat.lines().filter_map(idle_ticks);
     let (ticks, cpus) = per_cpu.fold((0, 0), |(sum, cpus), ticks| (sum + ticks, cpus + 1));
@@ -68,11 +77,13 @@ mod tests {
 
     #[test]
     fn only_allowed_cpus_count() {
-        let stat = "cpu  9 9 9 390 10 9\ncpu0 9 9 9 90 10 9\ncpu1 9 9 9 300 0 9\nintr 1 2 3 4 5\n";
+        let stat =
+            "cpu  9 9 9 390 10 9\ncpu0 9 400 9 90 10 9\ncpu1 9 9 9 300 0 9\nintr 1 2 3 4 5\n";
         let seconds = |n| Some(Duration::from_secs(n));
-        assert_eq!(mean_idle_time(stat, |_| true), seconds(2));
-        assert_eq!(mean_idle_time(stat, |cpu| cpu == 0), seconds(1));
-        assert_eq!(mean_idle_time(stat, |_| false), None);
+        assert_eq!(mean_idle_time(stat, false, |_| true), seconds(2));
+        assert_eq!(mean_idle_time(stat, false, |cpu| cpu == 0), seconds(1));
+        assert_eq!(mean_idle_time(stat, false, |_| false), None);
+        assert_eq!(mean_idle_time(stat, true, |cpu| cpu == 0), seconds(5));
         assert!(read_idle_time().is_some());
     }
 
