@@ -456,14 +456,14 @@ fn answer_at_the_end_of_its_offer_has_one_outcome() {
             let latest: BTreeMap<_, _> = rung.map(|offer| (offer.view().peer, offer)).collect();
             (latest.len() == RACERS).then(|| Vec::from_iter(latest.into_values()))
         });
-        // Answer around the end of the offer, which began some milliseconds before the phone rang.
+        // Answer around the end of the offer, which in a debug build began well before the phone rang.
         let mut due: Vec<(Instant, &Call)> = offers
             .iter()
             .enumerate()
             .map(|(n, offer)| {
                 let jitter = u64::try_from((race * RACERS + n) * 17 % 41).expect("small");
                 (
-                    offer.view().began + Duration::from_millis(965 + jitter),
+                    offer.view().began + Duration::from_millis(765 + 6 * jitter),
                     offer,
                 )
             })
