@@ -93,7 +93,7 @@ export function inform(text) {
 /** Shows an error until it is dismissed or the next command is sent. @param {string} text */
 export function warn(text) {
   clearTimeout(noticeTimer);
-  store.notice = { text, isError: true };
+  store.notice = { text, isError: Boolean(text) };
   redraw();
 }
 
