@@ -346,22 +346,6 @@ struct Gap {
     until: BootTime,
 }
 
-/// Like [`Core::next_tick`], but an idle leader's heartbeat brings the renewal forward, even of an `ample` lease: both nodes
-/// are awake, and the two exchanges share their delayed ACK.
-async fn next_renewal(
-    core: &Core,
-    pause: &mut tokio::time::Interval,
-    ample: &mut Option<NodeNumber>,
-) -> bool {
-    tokio::select! {
-        is_running = core.next_tick(pause) => return is_running,
-        () = core.leader_contact.idle_heartbeat() => {}
-    }
-    *ample = None;
-    pause.reset_after(limits::LEASE_RENEWAL + limits::HEARTBEAT_JITTER);
-    core.fenced_off.lock().is_none()
-}
-
 /// Asks the leader for leases and compares clocks with it. A node that is fenced off does not ask
 /// any more, so its lease runs out and it can be declared down. A node that had lost its lease
 /// acts again only when it has applied all decisions made meanwhile; one of them may have
@@ -372,7 +356,7 @@ pub async fn renew_leases(core: Arc<Core>) {
     let mut pause = beat::aligned_interval(limits::LEASE_RENEWAL);
     // The leader that has granted a long lease at the last turn.
     let mut ample = None;
-    while next_renewal(&core, &mut pause, &mut ample).await {
+    while core.next_tick(&mut pause).await {
         if core.stalled.load(Ordering::Relaxed) {
             continue;
         }

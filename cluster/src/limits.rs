@@ -10,9 +10,6 @@ pub use strowger_lease::limits::{
 /// with few processors have so much.
 pub const LEASE_AMPLE: Duration = Duration::from_millis(700);
 
-/// A lease renewal waits this much longer for an idle leader's next heartbeat, whose wake-up it shares.
-pub const HEARTBEAT_JITTER: Duration = Duration::from_millis(10);
-
 /// Proposals in one log entry. More wait for the next entry.
 pub const PROPOSALS_PER_ENTRY_MAX: usize = 256;
 

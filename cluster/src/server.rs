@@ -116,11 +116,10 @@ impl Core {
     }
 
     async fn serve_append(&self, request: AppendEntriesRequest<Types>) -> Result<Vec<u8>, String> {
-        let (arrived, is_empty) = (tokio::time::Instant::now(), request.entries.is_empty());
+        let arrived = tokio::time::Instant::now();
         let response = self.raft.append_entries(request).await;
         if matches!(response, Ok(AppendEntriesResponse::Success)) {
-            self.leader_contact
-                .record(arrived, is_empty, self.config.timing);
+            self.leader_contact.record(arrived);
         }
         reply(response)
     }

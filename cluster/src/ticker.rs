@@ -10,7 +10,6 @@ use std::time::Duration;
 use openraft::ServerState;
 use openraft::type_config::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
-use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
 use crate::beat;
@@ -21,21 +20,12 @@ use crate::core::Core;
 #[derive(Default)]
 pub struct LeaderContact {
     last: Mutex<Option<Instant>>,
-    heartbeat: Notify,
 }
 
 impl LeaderContact {
-    /// Records an accepted request. Only an empty one can be a heartbeat.
-    pub fn record(&self, arrived: Instant, is_empty: bool, timing: Timing) {
-        let previous = self.last.lock().replace(arrived);
-        if is_empty && previous.is_some_and(|at| arrived >= at + timing.heartbeat * 3 / 4) {
-            self.heartbeat.notify_waiters();
-        }
-    }
-
-    /// Waits for the next heartbeat of an idle leader.
-    pub async fn idle_heartbeat(&self) {
-        self.heartbeat.notified().await;
+    /// Records an accepted request.
+    pub fn record(&self, arrived: Instant) {
+        *self.last.lock() = Some(arrived);
     }
 
     /// How long a follower needs no tick; `None` if that is less than a heartbeat interval.
@@ -79,10 +69,6 @@ pub async fn run(core: Arc<Core>) {
 
 #[cfg(test)]
 mod tests {
-    use std::pin::pin;
-
-    use futures_util::FutureExt;
-
     use super::*;
 
     #[test]
@@ -90,29 +76,12 @@ mod tests {
         for timing in [Timing::NORMAL, Timing::STARVED] {
             let (contact, start) = (LeaderContact::default(), Instant::now());
             assert_eq!(contact.suspension(start, timing), None);
-            contact.record(start, true, timing);
+            contact.record(start);
             let after = |silence| contact.suspension(start + silence, timing);
             let left = timing.election_min - timing.heartbeat;
             assert_eq!(after(timing.heartbeat), Some(left));
             assert_eq!(after(left + Duration::from_millis(1)), None);
             assert_eq!(after(timing.election_max), None);
-        }
-    }
-
-    #[test]
-    fn entries_and_commit_notices_trigger_no_lease_renewal() {
-        let (contact, start) = (LeaderContact::default(), Instant::now());
-        for (ms, is_empty, renews) in [
-            (0, true, false),
-            (100, true, true),
-            (200, false, false),
-            (250, true, false),
-            (345, true, true),
-        ] {
-            let mut heartbeat = pin!(contact.idle_heartbeat());
-            assert!(heartbeat.as_mut().now_or_never().is_none());
-            contact.record(start + Duration::from_millis(ms), is_empty, Timing::NORMAL);
-            assert_eq!(heartbeat.now_or_never().is_some(), renews, "{ms} ms");
         }
     }
 }
