@@ -783,6 +783,38 @@ fn difference(one: &str, other: &str) -> Option<[String; 2]> {
     })
 }
 
+#[test]
+fn a_queue_pickup_at_a_plain_extension_keeps_the_invariants() {
+    let mut world = centre();
+    let call = |at, from, to| Step::Call { at, from, to };
+    for one in [
+        Step::Agent { agent: 2, what: 0 },
+        Step::Agent { agent: 0, what: 7 },
+        call(5, 1, 21),
+        call(6, 5, 3),
+        call(4, 1, 10),
+        Step::Pass { ms: 19_997 },
+        Step::CustomerFirst { to: 0 },
+        Step::Pass { ms: 17_229 },
+        Step::Pass { ms: 18_966 },
+        Step::Pass { ms: 8_424 },
+        call(6, 3, 12),
+        Step::Owners,
+    ] {
+        world.now += 1;
+        play(&mut world, &one);
+        check(&world);
+    }
+    close_down(&mut world);
+    check(&world);
+    let mut cdrs = world.cdrs();
+    cdrs.retain(|cdr| cdr.queue.is_some() && cdr.answered_at.is_some());
+    assert!(
+        matches!(&cdrs[..], [cdr] if cdr.agent.is_none()),
+        "{cdrs:#?}"
+    );
+}
+
 proptest! {
     #![proptest_config(cases(30))]
 

@@ -8,6 +8,7 @@ use strowger_core::ids::{CallId, NodeId};
 use strowger_core::pbx::transfer::Talk;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::{State, decode_row};
+use strowger_core::statistics::counted::CountedFact;
 use strowger_core::statistics::counted::OutcomeCounters;
 use strowger_core::statistics::tally::{Fact, StatsCounters, Subject, interval_key, quarter_of};
 
@@ -35,7 +36,7 @@ pub fn check(world: &World) {
         assert!(live.all(|call| recorded.contains(call) == too_late.contains(call)));
         figures_match_records(state, &cdrs);
         facts_add_up(state, &cdrs);
-        quarters_add_up(world, state, taken_over(state, &cdrs));
+        quarters_add_up(world, state, &cdrs);
         outcomes_add_up(world, &cdrs);
         for row in state.addresses.values() {
             let up = |node: NodeId| state.nodes.get(&node).is_some_and(|node| node.up);
@@ -173,12 +174,12 @@ fn outcomes_add_up(world: &World, cdrs: &[CdrRow]) {
     assert_eq!(counted, Some(told));
 }
 
-/// Answers of agents who have taken a caller over from a colleague. Their queue has counted the first answer.
-fn taken_over(state: &State, cdrs: &[CdrRow]) -> u64 {
+/// Counts the matching answers of live and ended calls.
+fn count_answers(state: &State, cdrs: &[CdrRow], is_match: fn(&CountedFact) -> bool) -> u64 {
     let live = state.calls.values().filter(|call| !call.recorded);
     let live = live.flat_map(|call| &call.counted);
     let noted = cdrs.iter().flat_map(|cdr| &cdr.counted).chain(live);
-    let own = noted.filter(|one| one.queue.is_none() && matches!(one.fact, Fact::Answered { .. }));
+    let own = noted.filter(|one| is_match(one) && matches!(one.fact, Fact::Answered { .. }));
     own.map(|_| 1).sum()
 }
 
@@ -201,7 +202,7 @@ fn stays(cdr: &CdrRow) -> Vec<Talk> {
 
 /// The quarters of each queue and agent add up to its live figures, to the digit, and
 /// agents' share of the answers to that of the queues.
-fn quarters_add_up(world: &World, state: &State, taken_over: u64) {
+fn quarters_add_up(world: &World, state: &State, cdrs: &[CdrRow]) {
     let (mut by_queues, mut by_agents) = (0, 0);
     for ((_, subject), row) in &state.figures {
         let live = &row.tally;
@@ -221,6 +222,12 @@ fn quarters_add_up(world: &World, state: &State, taken_over: u64) {
             | Subject::ChannelAgent(..) => {}
         }
     }
-    let answers = by_queues + taken_over;
-    assert_eq!(answers, by_agents, "each answer is one agent's");
+    // A transfer to a colleague counts for no queue, and a pickup at a plain extension for no agent.
+    let taken_over = count_answers(state, cdrs, |one| one.queue.is_none());
+    let picked_up = count_answers(state, cdrs, |one| one.agent.is_none());
+    assert_eq!(
+        by_queues + taken_over,
+        by_agents + picked_up,
+        "each answer is one agent's"
+    );
 }
