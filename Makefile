@@ -43,6 +43,8 @@ package: build
 # builds only that integration test binary. Most tests wait for phones and timers, so more run at once than
 # there are cores; .config/nextest.toml weights them.
 THREADS ?= $(shell echo $$((2 * $$(nproc) + 2)))
+# Property tests use a fixed seed here; set another to explore.
+test: export PROPTEST_RNG_SEED ?= 1
 test:
 	@packaging/setup.sh test
 	$(if $(filter exchange,$(SUITE)),$(BUILD_DEBUG))
