@@ -181,7 +181,9 @@ impl PeerClient {
             .map_err(|error| broken(&error))?;
         let mut hasher = blake3::Hasher::new();
         while let Some(chunk) = pin.next().await.map_err(|error| broken(&error))? {
-            let bytes = encode_chunk(&chunk);
+            // On Raft's only thread, this could delay heartbeats until an election cancels the transfer.
+            let encoding = tokio::task::spawn_blocking(move || encode_chunk(&chunk));
+            let bytes = encoding.await.map_err(|error| broken(&error))?;
             hasher.update(&bytes);
             let sending = wire::send_frame(&mut send, &bytes);
             let sent = tokio::time::timeout(limits::SNAPSHOT_IDLE_MAX, sending).await;
