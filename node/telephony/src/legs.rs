@@ -73,6 +73,7 @@ pub use self::events::{redeliver_stored, run};
 pub(super) use self::fast_resume::wait_resumed;
 pub(super) use self::outgoing::{flows_to, is_trunk_host, route_set, to_sip_flow};
 pub use self::prewarm::run_prewarm;
+pub(super) use self::provisional_recording::watch_provisional_recordings;
 pub(super) use self::renegotiation::probe_dialog;
 pub use self::rerouting::watch_relayed_legs;
 pub use self::roaming::watch_roaming;

@@ -73,6 +73,7 @@ pub(crate) fn start(
     shared.spawn("dialog-rerouting", legs::watch_relayed_legs);
     shared.spawn("phone-roaming", legs::watch_roaming);
     shared.spawn("failover-preparation", legs::run_prewarm);
+    shared.spawn("provisional-recordings", legs::watch_provisional_recordings);
     shared.spawn("srtp-keys", legs::watch_decrypt_failures);
     shared.spawn("media-load", overload::run);
     shared.spawn("call-quality", quality::run);

@@ -11,48 +11,46 @@ use parking_lot::Mutex;
 use strowger_core::ids::CallId;
 use strowger_core::recording::RecordedLegs;
 use strowger_recording::writer::recording_key;
+use tokio::sync::Notify;
 
 use super::NodeLegs;
+use crate::Shared;
 
-/// Shorter than the recorder's 30 ms delay, so that audio after a pause is not recorded.
+/// Shorter than the recorder's 30 ms delay, so that audio after a pause is not recorded. Checking after each
+/// log entry instead would be quadratic during a failover, when every call commits.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The lock is held while the recorder is started or stopped, so that neither overtakes an adoption.
 #[derive(Default)]
-pub(super) struct ProvisionalRecordings(Mutex<Table>);
-
-#[derive(Default)]
-struct Table {
-    calls: HashMap<CallId, RecordedLegs>,
-    is_watched: bool,
+pub(super) struct ProvisionalRecordings {
+    /// Locked while the recorder is started or stopped, so that neither overtakes an adoption.
+    calls: Mutex<HashMap<CallId, RecordedLegs>>,
+    started: Notify,
 }
 
 impl ProvisionalRecordings {
     /// Hands a recording over to its actor, whichever legs that records.
     pub(super) fn adopt(&self, adopted: &RecordedLegs) {
-        let calls = &mut self.0.lock().calls;
+        let mut calls = self.calls.lock();
         calls.retain(|_, legs| (legs.recording, legs.epoch) != (adopted.recording, adopted.epoch));
     }
 }
 
 impl NodeLegs {
     pub(super) fn record_provisionally(&self, call: CallId, legs: RecordedLegs) {
-        let mut table = self.shared.legs.provisional.0.lock();
-        if let Some(previous) = table.calls.remove(&call) {
+        let mut calls = self.shared.legs.provisional.calls.lock();
+        if let Some(previous) = calls.remove(&call) {
             self.stop_provisional(&previous);
         }
         self.attach_recorder(&legs);
-        table.calls.insert(call, legs);
-        if !std::mem::replace(&mut table.is_watched, true) {
-            tokio::spawn(Self::new(Arc::clone(&self.shared)).watch_provisional());
-        }
+        calls.insert(call, legs);
+        self.shared.legs.provisional.started.notify_one();
     }
 
     /// Stops a call's provisional recording unless its row still asks for exactly that.
     pub(super) fn check_provisional(&self, call: CallId) {
         let shared = &self.shared;
-        let mut table = shared.legs.provisional.0.lock();
-        let Some(running) = table.calls.get(&call) else {
+        let mut calls = shared.legs.provisional.calls.lock();
+        let Some(running) = calls.get(&call) else {
             return;
         };
         let plan = {
@@ -72,7 +70,7 @@ impl NodeLegs {
         });
         if !is_wanted {
             self.stop_provisional(running);
-            table.calls.remove(&call);
+            calls.remove(&call);
         }
     }
 
@@ -81,21 +79,21 @@ impl NodeLegs {
             .recorder
             .stop(recording_key(legs.recording, legs.epoch));
     }
+}
 
-    async fn watch_provisional(self) {
-        loop {
-            tokio::time::sleep(CHECK_INTERVAL).await;
-            let calls: Vec<CallId> = {
-                let mut table = self.shared.legs.provisional.0.lock();
-                table.is_watched = !table.calls.is_empty();
-                table.calls.keys().copied().collect()
-            };
-            if calls.is_empty() {
-                return;
-            }
-            for call in calls {
-                self.check_provisional(call);
-            }
+/// Stops provisional recordings that their calls no longer ask for. Idle while there are none.
+pub(crate) async fn watch_provisional_recordings(shared: Arc<Shared>) {
+    let node = NodeLegs::new(Arc::clone(&shared));
+    let provisional = &shared.legs.provisional;
+    loop {
+        let is_idle = provisional.calls.lock().is_empty();
+        if is_idle {
+            provisional.started.notified().await;
+        }
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let calls: Vec<CallId> = provisional.calls.lock().keys().copied().collect();
+        for call in calls {
+            node.check_provisional(call);
         }
     }
 }
