@@ -1,12 +1,14 @@
 //! Job rows: no undelivered work disappears without one.
 
+use strowger_core::ids::NodeId;
 use strowger_core::limits::DAY_MS;
 use strowger_core::operations::job::{
-    EXPIRED, JobChange, JobKind, JobRow, JobState, JobStatus, QueueId, TARGET_REMOVED,
+    DELETIONS_TARGET, EXPIRED, Job, JobChange, JobKind, JobRow, JobState, JobStatus, QueueId,
+    TARGET_REMOVED,
 };
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{CallLogTarget, CrmSpec, Site, WebhookSpec};
-use strowger_core::state::command::{Command, Reply};
+use strowger_core::state::command::{Action, Command, Reply};
 
 use crate::harness::{World, site};
 
@@ -131,6 +133,38 @@ fn removed_targets_keep_their_jobs() {
     );
     change(&mut world, JobChange::Done(status.job.item));
     assert_eq!(rows(&world, JobKind::Webhook), []);
+}
+
+#[test]
+fn open_uploads_of_a_lost_node_are_swept() {
+    let mut world = backlog();
+    let jobs = [
+        ("node_1", "live", JobState::Retrying),
+        (DELETIONS_TARGET, "deletion", JobState::Retrying),
+        ("node_2", "abandoned", JobState::Retrying),
+        ("node_2", "failed", JobState::Failed),
+        ("node_2", "retried", JobState::Failed),
+    ];
+    let queue = |target: &str| QueueId::new(JobKind::Archive, target);
+    for (target, item, state) in jobs {
+        let status = JobStatus::new(Job::new(item, item), state, "timed out");
+        world.propose(Command::Jobs(queue(target), JobChange::Record(status)));
+    }
+    let retry = JobChange::Retry(vec![Job::new("retried", "retried")]);
+    world.propose(Command::Jobs(queue("node_2"), retry));
+    let stored = |world: &World| -> Vec<String> {
+        jobs.into_iter()
+            .filter_map(|(target, item, _)| queue(target).row(&world.copy.rows, item))
+            .map(|row| row.status.job.item)
+            .collect()
+    };
+    world.node_down(2, 1);
+    world.run();
+    sweep_after(&mut world, 0);
+    assert_eq!(stored(&world), ["live", "deletion", "failed", "retried"]);
+    world.act(Action::Forget { node: NodeId(2) });
+    sweep_after(&mut world, 0);
+    assert_eq!(stored(&world), ["live", "deletion", "failed"]);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use super::jobs::queues_on_disk;
 use crate::call::cdr::read_cdr;
 use crate::crm::{WriteBack, keys};
-use crate::ids::RecordingId;
+use crate::ids::{NodeId, RecordingId};
 use crate::limits;
 use crate::operations::event::{EventRow, event_key, event_position};
 use crate::operations::job::{
@@ -227,7 +227,10 @@ impl State {
             .iter()
             .filter_map(|(_, value)| decode_row::<JobRow>(value))
         {
-            if self.retention_age(Some(row.id), row.created_at)
+            if self.is_abandoned_upload(&row) {
+                has_expired = true;
+                self.delete_job(rows, queue, &row.status.job.item);
+            } else if self.retention_age(Some(row.id), row.created_at)
                 > JOB.retention_ms(self, Some(&site.tenant), row.client.as_ref())
             {
                 has_expired = true;
@@ -241,5 +244,17 @@ impl State {
             }
         }
         has_expired
+    }
+
+    /// True for an open upload whose node cannot settle it. The recording row keeps the work pending for any holder.
+    /// A retried dead letter runs from its row alone, so it waits until its node returns or is removed.
+    fn is_abandoned_upload(&self, row: &JobRow) -> bool {
+        row.queue.kind == JobKind::Archive
+            && row.status.state.is_open()
+            && row.queue.target.parse::<NodeId>().is_ok_and(|id| {
+                self.nodes
+                    .get(&id)
+                    .is_none_or(|node| !node.up && !row.is_detached)
+            })
     }
 }
