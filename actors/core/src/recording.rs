@@ -98,7 +98,7 @@ impl Recording {
         match self.id {
             _ if self.is_refused => Some("refused"),
             Some(_) if self.running().is_some() => Some("on"),
-            Some(_) if !self.is_over => Some("paused"),
+            Some(_) if !self.is_over && !self.is_barred => Some("paused"),
             Some(_) | None => None,
         }
     }

@@ -112,6 +112,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "pbx/rules/reachability",
             "pbx/rules/ring_group",
             "pbx/rules/station",
+            "recording/rules/recheck",
             "recording/rules/replicas",
             "security/rules/delegated_routes",
             "security/rules/encryption",

@@ -218,6 +218,54 @@ fn the_next_owner_goes_on_with_the_same_recording() {
 }
 
 #[test]
+fn a_policy_change_applies_immediately_and_survives_failover_and_hold() {
+    use RecordRule::{Always, Never, OnDemand};
+    for (first, changes, state) in [
+        (Always, &[Never][..], None),
+        (Never, &[Always], Some("on")),
+        (Always, &[OnDemand], Some("on")),
+        (Always, &[Never, Always], Some("on")),
+    ] {
+        let mut world = staffed(announced(first));
+        let call = served(&mut world);
+        let check = |world: &mut World| {
+            world.run();
+            assert_eq!(world.row(call).recording.state(), state, "{changes:?}");
+            assert_eq!(tape(world, call).is_some(), state.is_some(), "{changes:?}");
+        };
+        for (base, rule) in (1..).zip(changes) {
+            world.apply_site(announced(*rule), base);
+        }
+        check(&mut world);
+        let (owner, amy) = (world.row(call).owner, world.far_leg(call));
+        world.node_down(owner.0, 1);
+        check(&mut world);
+        for on in [true, false] {
+            world.observe(call, vec![held(amy, on)]);
+            world.run();
+        }
+        check(&mut world);
+        assert_eq!(kept(&world).len(), 1);
+    }
+}
+
+#[test]
+fn signing_in_applies_the_agents_rule_to_a_call_in_progress() {
+    let mut site = site();
+    let amy = site.agents.get_mut(&AgentId::from("amy"));
+    amy.expect("the site has her").record = Some(RecordRule::Always);
+    let mut world = World::with_site(site);
+    for extension in ["1001", "1006"] {
+        world.register(extension, "desk", 3_600);
+    }
+    let (call, ..) = talk(&mut world, "1006", "1001");
+    assert_eq!(tape(&world, call), None);
+    world.sign_in("amy");
+    world.run();
+    assert!(tape(&world, call).is_some());
+}
+
+#[test]
 fn a_recording_ends_at_the_door_of_a_conference_room() {
     let mut site = site_with(RecordRule::Always);
     site.rooms.insert("7000".to_string(), RoomSpec::default());

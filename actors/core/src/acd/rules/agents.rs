@@ -35,6 +35,7 @@ impl State {
         let now = self.meta.now;
         let by_supervisor = self.batch.role == Some(Role::Supervisor);
         let seated_by_other = by_supervisor && station != spec.extension;
+        self.recheck_station_recordings(key);
         self.leave_station(key);
         if let Some(agent) = self.agents.get_mut(key) {
             if !agent.signed_in {
@@ -60,6 +61,7 @@ impl State {
             agent.answers_promptly = false;
             agent.inbox.mark_present();
         }
+        self.recheck_station_recordings(key);
         self.claim_agent_station(key);
         self.update_memberships(
             key,
@@ -91,6 +93,7 @@ impl State {
         let home = site
             .and_then(|site| site.agents.get(&key.1))
             .and_then(|spec| spec.extension.clone());
+        self.recheck_station_recordings(key);
         self.leave_station(key);
         let agent = self.agents.get_mut(key);
         let agent = agent.ok_or_else(|| unknown_agent(key))?;

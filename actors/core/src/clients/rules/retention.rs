@@ -63,7 +63,10 @@ impl State {
                 }
             }
         }
-        self.meta.storage_alerts = alerts;
+        if self.meta.storage_alerts != alerts {
+            self.meta.storage_alerts = alerts;
+            self.recheck_recordings(|call| call.client.is_some());
+        }
         backlogs > 0
     }
 

@@ -415,6 +415,7 @@ impl State {
         }
         self.expire_loans();
         self.prune_memberships();
+        self.recheck_recordings(|call| call.tenant == site.tenant);
         Reply::Site { version }
     }
 

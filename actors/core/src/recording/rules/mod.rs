@@ -2,5 +2,6 @@
 
 pub(crate) mod control;
 pub(crate) mod policy;
+mod recheck;
 pub(crate) mod replicas;
 pub(crate) mod room;

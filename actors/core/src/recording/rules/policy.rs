@@ -2,7 +2,7 @@
 //! and client.
 //!
 //! It is evaluated whenever the call's row changes, so no way of starting or moving a call needs a rule
-//! of its own.
+//! of its own. Site changes, storage quota changes, sign-in and sign-out re-evaluate it too.
 
 use crate::call::{CallRow, Cause, ForwardInfo, LegRow};
 use crate::ids::CallId;
