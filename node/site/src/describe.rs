@@ -483,7 +483,12 @@ fn outside(site: &Site) -> Vec<String> {
     }
     if !site.trunks.is_empty() && !site.emergency.is_empty() {
         let numbers = words::list(&site.emergency).replace(',', ", ");
-        lines.push(format!("emergency calls to {numbers} use any trunk"));
+        let hint = if site.trunks.len() > 1 {
+            "; check their order with `strowger route test`"
+        } else {
+            ""
+        };
+        lines.push(format!("emergency calls to {numbers} use any trunk{hint}"));
     }
     for (name, trunk) in &site.trunks {
         let sources = match trunk.registrar() {

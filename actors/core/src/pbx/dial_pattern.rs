@@ -71,6 +71,14 @@ impl DialPattern {
         digits.next().is_none()
     }
 
+    /// The length of its numbers, if it is a range such as `2XXX` or `[23]XX`.
+    pub fn range_digits(&self) -> Option<usize> {
+        // Odd parts are the contents of digit classes.
+        let parts = self.0.split(['[', ']']).enumerate();
+        let digits = parts.map(|(index, part)| if index % 2 == 1 { 1 } else { part.len() });
+        self.0.ends_with("XX").then(|| digits.sum())
+    }
+
     /// True unless it ends in a wildcard.
     pub fn has_fixed_length(&self) -> bool {
         !self.0.ends_with(['.', '!'])

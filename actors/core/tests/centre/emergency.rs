@@ -6,11 +6,12 @@ use strowger_core::call::{Cause, Disposition, LegRole, ObservedLegState};
 use strowger_core::ids::{CallId, Extension, TrunkName};
 use strowger_core::ivr::speech::Language;
 use strowger_core::limits;
+use strowger_core::pbx::dial_pattern::DialPattern;
 use strowger_core::pbx::dial_plan::{Destination, emergency_service, route};
 use strowger_core::security::usage::UsageAnomaly;
 use strowger_core::site::{
-    AfterHoursAction, CallerId, ExtensionSpec, MailboxOwner, MailboxSpec, Site, TrunkSpec,
-    WeightedEntry,
+    AfterHoursAction, CallerId, ExtensionSpec, MailboxOwner, MailboxSpec, RouteSpec, Site,
+    TrunkSpec, WeightedEntry,
 };
 use strowger_core::state::command::{Action, Observation, Reply};
 
@@ -155,6 +156,57 @@ fn the_prefix_of_a_route_may_stand_before_an_emergency_number() {
     }
     let reply = world.invite_at(1, "1001", "8112");
     assert_eq!(reply, Reply::CallRefused(Cause::UNKNOWN_NUMBER));
+}
+
+/// One route to trunk `a`, then the access code 9 to the carrier `b`.
+fn beside_carrier(prefix: &str, pattern: Option<&str>) -> Site {
+    let via = |trunk: &str, prefix: &str| RouteSpec {
+        prefix: prefix.to_owned(),
+        trunks: vec![WeightedEntry::unweighted(trunk.into())],
+        ..RouteSpec::default()
+    };
+    let mut site = no_route(1);
+    site.routes = vec![via("a", prefix), via("b", "9")];
+    site.routes[0].pattern = pattern.map(|text| DialPattern::parse(text).expect("valid"));
+    site.routes[1].strip = 1;
+    site
+}
+
+#[test]
+fn the_callers_carrier_precedes_tie_trunks_and_other_branches() {
+    let mut other_branch = beside_carrier("0", None);
+    other_branch.routes[0].extensions.insert("1002".into());
+    let mut behind_us = beside_carrier("1", None);
+    let pbx = behind_us.trunks.get_mut(&"a".into()).expect("a trunk");
+    pbx.may_dial_out = true;
+    for (site, order) in [
+        (beside_carrier("", Some("2XXX")), [B, A]),
+        (beside_carrier("", Some("[1-35-7]XX")), [B, A]),
+        (beside_carrier("2", None), [B, A]),
+        (other_branch, [B, A]),
+        (behind_us, [B, A]),
+        (beside_carrier("", Some("11[02]")), [A, B]),
+        (beside_carrier("", Some("NXXXXXX")), [A, B]),
+        (beside_carrier("1", None), [A, B]),
+    ] {
+        let label = site.routes[0].label();
+        let mut world = World::with_site(site);
+        world.phones.insert(order[0].into(), Phone::Silent);
+        let call = world.call("1001", "112");
+        let leg = world.far_leg(call);
+        world.observe(call, vec![says_nothing(leg)]);
+        world.run();
+        assert_eq!(rung(&world, call), order, "{label}");
+    }
+}
+
+#[test]
+fn a_full_carrier_is_preempted_although_a_tie_trunk_is_free() {
+    let mut world = World::with_site(beside_carrier("", Some("2XXX")));
+    let first = world.call("via-b", "4008");
+    let call = world.call("1001", "112");
+    assert_eq!(world.cdr(first).cause, Cause::PREEMPTED);
+    assert_eq!(rung(&world, call), [B]);
 }
 
 #[test]

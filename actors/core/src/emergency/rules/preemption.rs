@@ -23,6 +23,7 @@
 use crate::call::{
     CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, LegTarget, ObservedLegState,
 };
+use crate::emergency::trunk_rank::TrunkRank;
 use crate::ids::{CallId, Extension, TrunkName};
 use crate::limits;
 use crate::operations::event::Value;
@@ -142,13 +143,9 @@ impl State {
             // Every way has failed: the next round begins a little later.
             return self.dial_again(id, again);
         }
-        // Destinations known to be down come last.
-        ways.sort_by_key(|way| {
-            let trunk = (tenant.clone(), way.trunk.clone());
-            self.is_destination_avoided(&site, &trunk, &way.host)
-        });
         // Destinations that ring, or have not answered yet, are not called a second time.
         ways.retain(|way| way.tries == least && !way.is_tried_now);
+        self.rank_ways(&site, call, &number, &mut ways);
         let is_free = |way: &&Way| {
             let channels = site.trunks.get(&way.trunk).map_or(0, |spec| spec.channels);
             self.has_free_channel(&(tenant.clone(), way.trunk.clone()), channels)
@@ -177,6 +174,27 @@ impl State {
         }
         self.seize_channel(&site, &trunk, leg);
         self.record_trunk_dial(id, &trunk, leg);
+    }
+
+    /// Sorts the candidates for the next attempt. Destinations known to be down come last.
+    fn rank_ways(&self, site: &Site, call: &CallRow, number: &str, ways: &mut Vec<Way>) {
+        let is_down = |way: &Way| {
+            let trunk = (call.tenant.clone(), way.trunk.clone());
+            self.is_destination_avoided(site, &trunk, &way.host)
+        };
+        if self.has_level(3) {
+            let by = call.from.extension.as_ref();
+            let rank = |way: &Way| site.emergency_rank(&way.trunk, by, &call.to, number);
+            ways.sort_by_cached_key(rank);
+            // Preempting on a full carrier is better than a free channel to another site.
+            if ways
+                .iter()
+                .any(|way| rank(way) != TrunkRank::Tie && !is_down(way))
+            {
+                ways.retain(|way| rank(way) != TrunkRank::Tie);
+            }
+        }
+        ways.sort_by_key(is_down);
     }
 
     /// An emergency call is dialled at this time, and not before.

@@ -345,6 +345,10 @@ fn trunks(
                 all.push(WeightedEntry::unweighted(name.clone()));
             }
         }
+        if state.has_level(3) {
+            let by = from.extension.as_ref();
+            all.sort_by_key(|choice| site.emergency_rank(&choice.what, by, to, number));
+        }
     }
     all.retain(|choice| Some(&choice.what) != back);
     // As for a real call, see `State::presented_caller_id`.

@@ -1,0 +1,78 @@
+//! The order in which an emergency call tries the trunks, from feature level 3.
+//!
+//! Responders locate a caller by the carrier and caller ID. A call that leaves through another PBX or another
+//! branch's carrier may send them to the wrong address.
+
+use crate::ids::{Extension, TrunkName};
+use crate::site::{RouteSpec, Site};
+
+/// A longer number may be a local one of the public network.
+const EXTENSION_DIGITS_MAX: usize = 6;
+
+/// Lower ranks are tried first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TrunkRank {
+    /// It belongs to the route that was dialled.
+    Dialled,
+    /// It carries the caller's external calls, with the positions of the route and of the trunk in it.
+    Own(usize, usize),
+    /// It has no route, or only those of other extensions.
+    Other,
+    /// Its routes lead only to the extensions of another PBX.
+    Tie,
+}
+
+impl Site {
+    /// The rank of a trunk for a call to the emergency number `number`.
+    pub fn emergency_rank(
+        &self,
+        trunk: &TrunkName,
+        by: Option<&Extension>,
+        dialled: &str,
+        number: &str,
+    ) -> TrunkRank {
+        let position = |route: &RouteSpec| route.trunks.iter().position(|one| one.what == *trunk);
+        let uses = |route: &&RouteSpec| position(route).is_some();
+        let is_internal = |route: &RouteSpec| self.is_extension_range(route, number);
+        let mut routes = self.routes.iter().filter(uses).peekable();
+        let is_tie = routes.peek().is_some() && routes.all(is_internal);
+        if let Some(route) = self.emergency_route(by, dialled, number).filter(uses) {
+            // The prefix 1 may be meant for 112, unless the far end relies on us for external calls.
+            let is_behind_us = self.trunks.get(trunk).is_some_and(|spec| spec.may_dial_out);
+            if !is_tie || (route.is_plain() && !is_behind_us) {
+                return TrunkRank::Dialled;
+            }
+        }
+        if is_tie {
+            return TrunkRank::Tie;
+        }
+        self.routes
+            .iter()
+            .enumerate()
+            .filter(|(_, route)| route.permits(by) && !is_internal(route))
+            .find_map(|(index, route)| Some(TrunkRank::Own(index, position(route)?)))
+            .unwrap_or(TrunkRank::Other)
+    }
+
+    /// True for a route such as `2XXX`, or the prefix 2 without `strip`.
+    fn is_extension_range(&self, route: &RouteSpec, emergency: &str) -> bool {
+        let kept = route.prefix.chars().skip(route.strip);
+        let start: String = route.prepend.chars().chain(kept).collect();
+        if let Some(pattern) = &route.pattern {
+            let digits = pattern.range_digits();
+            return digits.is_some_and(|digits| start.len() + digits <= EXTENSION_DIGITS_MAX);
+        }
+        let plan = &self.numbering;
+        let is_public = [
+            "+",
+            "0",
+            plan.trunk_prefix.as_str(),
+            plan.international_prefix.as_str(),
+            plan.country.as_str(),
+        ]
+        .into_iter()
+        .any(|prefix| !prefix.is_empty() && start.starts_with(prefix));
+        let is_for_emergencies = start.len() > 1 && emergency.starts_with(&start);
+        route.is_plain() && !start.is_empty() && !is_public && !is_for_emergencies
+    }
+}
