@@ -108,6 +108,9 @@ pub const EXITS_PER_CALL: usize = 8;
 /// Such exits in the row of a call. When it is full, the oldest one leaves it.
 pub const EXITS_KEPT: usize = 64;
 
+/// How often an overflow is retried while no trunk can take it, ms.
+pub const OVERFLOW_RETRY_MS: u64 = 5_000;
+
 /// Legs in the row of a call. When it is full, the oldest legs that were rung in vain leave it, so
 /// that a caller may wait without limit.
 pub const LEGS_PER_CALL: usize = 512;

@@ -5,11 +5,14 @@ use std::sync::Arc;
 
 use strowger_core::call::{Cause, Disposition, LegRole};
 use strowger_core::ids::{CallId, Extension, TrunkName};
+use strowger_core::limits;
 use strowger_core::pbx::dial_plan::{Destination, route};
 use strowger_core::site::{
     CallerId, NumberSpec, RouteSpec, Site, Target, TrunkSpec, WeightedEntry,
 };
-use strowger_core::state::command::{Command, Observation, Reply, SiteApply};
+use strowger_core::state::command::{
+    Command, DestinationProbeResult, Observation, Reply, SiteApply,
+};
 
 use crate::harness::{Phone, World, caller, site, tenant};
 
@@ -148,6 +151,42 @@ fn queue_sends_callers_on_to_a_mobile_phone() {
     assert_eq!(world.word(call), "bridged");
     world.leaves(call);
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
+}
+
+#[test]
+fn overflow_waits_for_an_available_trunk() {
+    for is_down in [true, false] {
+        let mut site = beside_old();
+        let support = site.queues.get_mut(&"support".into()).expect("a queue");
+        support.treatment.max_wait = Some((2_000, Target::Outside("01711234".to_string())));
+        let trunk = site.trunks.get_mut(&"out".into()).expect("a trunk");
+        (trunk.channels, trunk.qualify_s) = (1, 30);
+        let mut world = World::with_site(site);
+        world.register("1001", "desk", 3_600);
+        world.sign_in("amy");
+        let served = world.call("1005", "4008");
+        world.agent_answers(served);
+        let probe = |failed| {
+            Command::DestinationSeen(DestinationProbeResult {
+                tenant: tenant(),
+                trunk: "out".into(),
+                destination: "sip:127.0.0.83:5060".to_owned(),
+                failed,
+            })
+        };
+        world.propose(probe(is_down.then_some(408)));
+        let occupant = (!is_down).then(|| world.call("1002", "01711234"));
+        let call = world.call("1006", "4008");
+        world.advance(10_000);
+        assert_eq!(world.word(call), "queued");
+
+        world.propose(probe(None));
+        if let Some(occupant) = occupant {
+            world.leaves(occupant);
+        }
+        world.advance(limits::OVERFLOW_RETRY_MS);
+        assert_eq!(dialled(&world, call), [MOBILE]);
+    }
 }
 
 #[test]

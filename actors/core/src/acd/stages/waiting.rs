@@ -15,6 +15,7 @@ use crate::ids::{AgentId, CallId, LegId};
 use crate::ivr::speech::DtmfDigit;
 use crate::limits;
 use crate::operations::event::Value;
+use crate::site::Target;
 use crate::state::{Deadline, State};
 use crate::statistics::tally::Fact;
 
@@ -173,6 +174,14 @@ impl State {
         if due > now {
             // The deadline was set for an earlier queue: the caller entered this one later.
             return self.set_deadline(due, Deadline::Wait(id));
+        }
+        if self.has_level(3)
+            && let Target::Outside(to) = &target
+            && self.staffed_agents(&queue) != Some(0)
+            && self.is_route_unavailable(id, to)
+        {
+            // The overflow would drop a caller whom an agent can still answer.
+            return self.set_deadline(now.plus(limits::OVERFLOW_RETRY_MS), Deadline::Wait(id));
         }
         self.overflow_call(id, &target, ExitCause::MaxWait);
     }

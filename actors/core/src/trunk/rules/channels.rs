@@ -181,6 +181,31 @@ impl State {
         free && row.is_none_or(|row| row.is_within_cps(spec.cps, self.meta.now))
     }
 
+    /// True if this call has trunks to `to`, and each is down, disabled or full.
+    pub(crate) fn is_route_unavailable(&self, id: CallId, to: &str) -> bool {
+        let call = self.calls.get(&id);
+        let Some((call, site)) = call.and_then(|call| Some((call, self.site(&call.tenant)?)))
+        else {
+            return false;
+        };
+        let Some(route) = site.route_for(routed_extension(call, None), to) else {
+            return false;
+        };
+        let is_available = |name: &TrunkName| {
+            let trunk = (call.tenant.clone(), name.clone());
+            let mut hosts = site
+                .trunks
+                .get(name)
+                .into_iter()
+                .flat_map(|spec| &spec.destinations);
+            self.trunks.get(&trunk).is_none_or(|row| !row.is_off)
+                && self.has_trunk_capacity(site, &trunk)
+                && hosts.any(|host| !self.is_destination_avoided(site, &trunk, &host.what))
+        };
+        let trunks = usable_trunks(site, route, call, to);
+        !trunks.is_empty() && !trunks.into_iter().any(is_available)
+    }
+
     /// True if one of so many channels of a trunk is free. Most of those that forged calls hold count as free.
     pub(crate) fn has_free_channel(&self, trunk: &TenantKey<TrunkName>, channels: u32) -> bool {
         let channels = usize::try_from(channels).unwrap_or(usize::MAX);
