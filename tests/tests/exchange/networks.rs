@@ -351,8 +351,12 @@ fn reinvite_failover_keeps_each_leg_on_its_network() {
             "[[trunk]]\nname = 'account'\nauth = 'register'\nregistrar = 'sip:10.1.1.100:5080'\n\
              user = 'acme'\npassword_file = 'account.secret'",
         );
-    let output = apply(&cluster, &site);
-    assert!(!output.contains("reaches trunk"), "{output}");
+    apply(&cluster, &site);
+    let file = cluster.file("site.toml");
+    eventually(SOON, "each node has reported both addresses", || {
+        let (code, out, err) = cluster.command(&["site", "check", file.to_str()?]);
+        (code == 0 && !(out + &err).contains("reaches trunk")).then_some(())
+    });
     let mut parties = Parties::new(SBC, at(PHONES, 1));
     let contact = eventually(SOON, "the trunk registers", || registrar.contacts().pop());
     assert!(contact.contains("@10.1.1."), "{contact}");
