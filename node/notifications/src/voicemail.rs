@@ -169,7 +169,11 @@ impl VoicemailQueue {
                 },
             );
         }
-        let pcm = layout.mono_audio(&catalog, id, &(0..layout.samples)).await;
+        let whole = 0..layout.samples;
+        let (pcm, is_complete) = layout.checked_mono_audio(&catalog, id, &whole).await;
+        if !is_complete {
+            return Err(Failure::temporary("part of the audio is unreadable"));
+        }
         Ok(Clip::from_pcm(pcm).to_wav())
     }
 }

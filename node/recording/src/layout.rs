@@ -319,11 +319,25 @@ impl Layout {
         id: RecordingId,
         stretch: &Range<u64>,
     ) -> Vec<i16> {
+        self.checked_mono_audio(catalog, id, stretch).await.0
+    }
+
+    /// The same, and whether every chunk was readable. An unreadable one is replaced by silence.
+    pub async fn checked_mono_audio(
+        &self,
+        catalog: &Catalog,
+        id: RecordingId,
+        stretch: &Range<u64>,
+    ) -> (Vec<i16>, bool) {
+        let mut is_complete = true;
         let count = |samples: u64| usize::try_from(samples).unwrap_or(usize::MAX);
         let first = stretch.start;
         let mut mixed = vec![0; count(stretch.end.saturating_sub(first))];
         for part in self.parts_of(stretch) {
-            let sound = self.audio(part, catalog, id).await.unwrap_or_default();
+            let Some(sound) = self.audio(part, catalog, id).await else {
+                is_complete = false;
+                continue;
+            };
             let samples = sound
                 .iter()
                 .map(|byte| RecordingChunk::decode_sample(*byte));
@@ -335,7 +349,7 @@ impl Layout {
                 *to = one.saturating_add(other);
             }
         }
-        mixed
+        (mixed, is_complete)
     }
 }
 
@@ -364,7 +378,11 @@ impl FetchedChunk {
             self.passage = Some(passage.to_vec());
             return true;
         }
-        tracing::error!(%id, node, "recording chunk is corrupt");
+        if bytes.is_some() {
+            tracing::error!(%id, node, "recording chunk is corrupt");
+        } else {
+            tracing::warn!(%id, node, "recording chunk is unreadable, or was just archived or deleted");
+        }
         self.damaged.push(node);
         false
     }

@@ -3,6 +3,7 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{IpAddr, TcpListener, TcpStream};
+use std::path::Path;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
@@ -10,6 +11,10 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::lamp::Lamp;
 use strowger_tests::phone::message::Message;
 use strowger_tests::phone::{Login, Phone};
+use strowger_tests::poll::eventually;
+
+use crate::damage::overwrite;
+use crate::recording::stored;
 
 const SOON: Duration = Duration::from_secs(15);
 /// Shorter than the exchange waits before it says that a message may be lost.
@@ -63,6 +68,10 @@ fn take(stream: TcpStream, inbox: &Sender<Vec<String>>) -> std::io::Result<()> {
 pub fn mail_server() -> (String, Receiver<Vec<String>>) {
     let listener = TcpListener::bind("127.0.0.85:0").expect("a port");
     let address = listener.local_addr().expect("bound");
+    (format!("smtp://{address}"), serve(listener))
+}
+
+fn serve(listener: TcpListener) -> Receiver<Vec<String>> {
     let (sender, letters) = channel();
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
@@ -70,23 +79,69 @@ pub fn mail_server() -> (String, Receiver<Vec<String>>) {
             std::thread::spawn(move || take(stream, &sender));
         }
     });
-    (format!("smtp://{address}"), letters)
+    letters
+}
+
+/// Adds the mailbox to the site, and returns the nodes' environment.
+fn configure(folder: &Path, mail_server: String) -> Vec<(String, String)> {
+    let file = folder.join("basic.toml");
+    let text = std::fs::read_to_string(&file).expect("it was copied there");
+    std::fs::write(&file, text + SITE).expect("the folder is writable");
+    let from = "exchange@example.com".to_owned();
+    vec![
+        ("STROWGER__MAIL__SERVER".to_owned(), mail_server),
+        ("STROWGER__MAIL__FROM".to_owned(), from),
+    ]
+}
+
+#[test]
+#[ignore = "make test-long PART=providers"]
+fn unreadable_audio_is_not_emailed_as_silence() {
+    let mut listener = None;
+    let cluster = Cluster::start_in("basic.toml", |folder| {
+        let bound = listener.insert(TcpListener::bind("127.0.0.85:0").expect("a port"));
+        configure(
+            folder,
+            format!("smtp://{}", bound.local_addr().expect("bound")),
+        )
+    });
+    let caller = Phone::new(IpAddr::from([127, 0, 0, 82]), "5550001", "", VOICE_HZ);
+    let call = caller.call(cluster.service(0), "4000");
+    assert!(call.answered(SOON), "{:?}", call.view());
+    call.audio().dial("#");
+    // The length of the message.
+    std::thread::sleep(Duration::from_secs(5));
+    call.hang_up();
+    let replicas = eventually(SOON, "the message is replicated", || {
+        let messages = cluster.command_list(&["mailbox", "show", "1004"]);
+        let id = messages.first()?["id"].as_str()?;
+        let files: Vec<_> = (1..=3)
+            .filter_map(|node| stored(&cluster, node, id))
+            .collect();
+        (files.len() >= 2).then_some(files)
+    });
+    let invert = || replicas.iter().for_each(|file| overwrite(file, 1_000));
+    invert();
+
+    // The audio is read only after the server's greeting.
+    let letters = serve(listener.expect("it is bound"));
+    eventually(2 * SOON, "the job reports the audio", || {
+        let jobs = cluster.any_api().list("/v1/jobs")?;
+        jobs.into_iter()
+            .find(|job| job["error"].to_string().contains("unreadable"))
+    });
+    assert!(letters.try_recv().is_err());
+    invert();
+    letters.recv_timeout(6 * SOON).expect("a retry delivers it");
 }
 
 #[test]
 fn a_saved_message_is_heard_though_a_node_dies() {
     let mut letters = None;
     let mut cluster = Cluster::start_in("basic.toml", |folder| {
-        let file = folder.join("basic.toml");
-        let text = std::fs::read_to_string(&file).expect("it was copied there");
-        std::fs::write(&file, text + SITE).expect("the folder is writable");
         let (server, taken) = mail_server();
         letters = Some(taken);
-        let from = "exchange@example.com".to_owned();
-        vec![
-            ("STROWGER__MAIL__SERVER".to_owned(), server),
-            ("STROWGER__MAIL__FROM".to_owned(), from),
-        ]
+        configure(folder, server)
     });
     let local = |last: u8| IpAddr::from([127, 0, 0, last]);
     let (server, password) = (cluster.service(0), cluster.password("1004"));
