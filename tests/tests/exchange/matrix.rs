@@ -636,18 +636,14 @@ impl Scene {
         let recorded = recorded - before.sum::<u64>();
         assert!(
             recorded.abs_diff(talked) < TRUE_MS,
-            "{}: talked {talked} ms, {recorded} recorded",
+            "{}: talked {talked} ms, {recorded} recorded: {record:#}",
             row.name
         );
     }
 
     /// The state of a row's call in lists.
     fn word(&self, row: &Row) -> Option<String> {
-        let calls = self.cluster.any_api().list("/v1/calls")?;
-        // A customer who is called back is the one who is called.
-        let own = |end: &str| calls.iter().find(|call| call[end] == row.from);
-        let call = own("from").or_else(|| own("to"))?;
-        call["state"].as_str().map(str::to_owned)
+        state_of(row, &self.cluster.any_api().list("/v1/calls")?)
     }
 
     /// Checks that each queue counted each caller once, and no caller was lost or missed.
@@ -661,6 +657,13 @@ impl Scene {
             assert_eq!(lost, 0, "{row:#}");
         }
     }
+}
+
+fn state_of(row: &Row, calls: &[Value]) -> Option<String> {
+    // A customer who is called back is the one who is called.
+    let own = |end: &str| calls.iter().find(|call| call[end] == row.from);
+    let call = own("from").or_else(|| own("to"))?;
+    call["state"].as_str().map(str::to_owned)
 }
 
 /// The results of threads, in order. Waits for all of them, so that each fault is printed.
@@ -731,8 +734,11 @@ fn every_state_outlives_its_node(takeover: Takeover) {
     for call in begun.iter().flat_map(|begun| &begun.calls) {
         call.audio().reset();
     }
+    // A single request, because the short-lived states end within seconds.
+    let calls = scene.cluster.any_api().list("/v1/calls");
+    let calls = calls.expect("a node answers");
     for row in rows().filter(|row| row.passes.is_none()) {
-        let word = scene.word(row);
+        let word = state_of(row, &calls);
         assert_eq!(word.as_deref(), Some(row.word), "{} still", row.name);
     }
     for (row, begun) in rows().zip(&begun) {
