@@ -170,7 +170,7 @@ fn answer_with_ivr_data(page: &mut Browser, call: &Call) {
     page.shortcut("t");
     page.type_text("1999");
     page.press("Enter");
-    page.shows_in(TIMEOUT, "#notice", "number");
+    page.shows_in(TIMEOUT, "#notice", "1999: no matching extension");
     page.assert_accessible("failed-transfer");
     assert_eq!(
         page.run("document.documentElement.scrollHeight"),
