@@ -23,7 +23,7 @@ DEMO_DIR ?= $(or $(XDG_STATE_HOME),$(HOME)/.local/state)/strowger/demo
 # The daemon and the command line, optimised.
 build:
 	@[ -n "$(TUNED)" ] || [ -e "$(RELEASE)/strowgerd" ] || \
-	    echo "compiling the programs for the first time (15 to 20 minutes on two cores)" >&2
+	    echo "compiling the programs for the first time (an hour or more on two cores)" >&2
 	$(BUILD)
 
 # Three nodes on this machine, phones that call each other, and the console, from a debug build.
