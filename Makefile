@@ -69,7 +69,7 @@ test-long-crates test-long-scenarios test-long-failover test-long-providers test
 	$(DEV) $(TESTS) --workspace --tests --test-threads $(THREADS) $(OF_PART)
 
 test-long-core test-long-sim: test-long-%:
-	$(RUN) $(TESTS) --release -p strowger-core -p strowger-sim --test $(subst core,centre,$*) \
+	$(RUN) $(TESTS) --release --workspace --test $(subst core,centre,$*) \
 	    --test-threads $(THREADS) $(OF_PART)
 
 test-long-load: test-long-%:
@@ -152,7 +152,7 @@ else
 	from=$$(packaging/programs-of.sh "$(FROM)" "$(OUT)") && \
 	$(BUILD) && \
 	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \
-	    $(RUN) $(TESTS) --release --workspace --test exchange --no-capture --ignored-by 'make upgrade'
+	    $(DEV) $(TESTS) --workspace --test exchange --no-capture --ignored-by 'make upgrade'
 endif
 
 # Measures the sections that this build still lacks, or those in ONLY. Once all are stored, it writes the benchmarks page,
@@ -164,7 +164,7 @@ bench:
 	from=$(if $(FROM),$$(packaging/programs-of.sh "$(FROM)" "$(OUT)")) && \
 	$(BUILD) && \
 	FROM="$(FROM)" STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \
-	    $(RUN) cargo bench --locked -p strowger-tests -p strowger-media --bench figures \
+	    $(RUN) cargo bench --locked --workspace --bench figures \
 	    $(if $(ONLY),-- $(ONLY))
 
 # Search, GDPR requests and reports on two synthetic stores, and call setup meanwhile; fails if a ratio misses its
@@ -174,7 +174,7 @@ bench-history:
 	@packaging/setup.sh imap
 	from=$(if $(FROM),$$(packaging/programs-of.sh "$(FROM)" "$(OUT)"),"$(abspath $(FROM_DIR))") && $(BUILD) && \
 	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" STORES="$(abspath $(or $(STORES),$(OUT)/history))" \
-	    $(RUN) cargo bench --locked -p strowger-tests -p strowger-media --bench history
+	    $(RUN) cargo bench --locked --workspace --bench history
 
 # PESQ scores of recordings, transcoding and conferences on impaired networks; fails if one misses its
 # target. FROM=COMMIT adds that commit's scores in parentheses.

@@ -14,7 +14,7 @@ programs=()
 # Builds the replay example of the source tree $1.
 build() {
     CARGO_TARGET_DIR=$target "$1/packaging/setup.sh" run \
-        cargo build --locked --release -p strowger-tests -p strowger-media --example replay >&2
+        cargo build --locked --release --workspace --example replay >&2
     programs+=("$work/replay-${#programs[@]}")
     cp "$target/release/examples/replay" "${programs[-1]}"
 }

@@ -94,7 +94,7 @@ fn media(text: &mut String) {
         setting(name);
     }
     let mut cargo = Command::new(variable("CARGO").unwrap_or_else(|| "cargo".into()));
-    let arguments = "bench --locked -p strowger-tests -p strowger-media --bench calls";
+    let arguments = "bench --locked --workspace --bench calls";
     let (code, out, err) = run(cargo.current_dir(repository()).args(arguments.split(' ')));
     eprint!("{err}");
     assert_eq!(code, 0, "cargo {arguments} failed");
