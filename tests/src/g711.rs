@@ -1,6 +1,8 @@
 //! G.711 µ-law for the test phones. Written separately from the product's codec, so that the
 //! two do not share a mistake.
 
+use std::sync::LazyLock;
+
 /// Added to the magnitude before the segment is found (ITU-T G.711, table 2a).
 const BIAS: i32 = 0x84;
 /// The largest magnitude that can be coded.
@@ -27,6 +29,18 @@ pub fn decode(byte: u8) -> i16 {
     i16::try_from(signed).expect("the largest coded magnitude is 32124")
 }
 
+/// Decodes a payload. Load tests call this unoptimised for every packet, where iterators cost several times as much.
+pub fn decode_all(payload: &[u8]) -> Vec<i16> {
+    static TABLE: LazyLock<Vec<i16>> = LazyLock::new(|| (0..=u8::MAX).map(decode).collect());
+    let mut samples = vec![0; payload.len()];
+    let (table, slots, mut n) = (TABLE.as_slice(), samples.as_mut_slice(), 0);
+    while n < payload.len() {
+        slots[n] = table[payload[n] as usize];
+        n += 1;
+    }
+    samples
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -44,6 +58,7 @@ mod tests {
     fn known_values_of_the_table() {
         assert_eq!(decode(0x80), 32_124);
         assert_eq!(decode(0x00), -32_124);
+        assert_eq!(decode_all(&[0x80, 0xFF, 0x00]), [32_124, 0, -32_124]);
         assert_eq!(encode(0), 0xFF);
     }
 }

@@ -306,9 +306,18 @@ struct Sender {
     ssrc: u32,
     key: Option<(u8, u16, u32)>,
     encoder: G722Encoder,
+    /// The tone's payloads by their offset in a second, after which it repeats.
+    pcmu: BTreeMap<u64, Vec<u8>>,
 }
 
 impl Sender {
+    fn in_pcmu(&mut self, hz: u32) -> Vec<u8> {
+        let offset = self.position % u64::from(tone::RATE);
+        let payload = (0..SAMPLES).map(|n| g711::encode(tone::sample(hz, offset + n)));
+        let cached = self.pcmu.entry(offset);
+        cached.or_insert_with(|| payload.collect()).clone()
+    }
+
     /// The tone of these 20 ms in G.722, which has two samples for each of G.711.
     fn in_g722(&mut self, hz: u32) -> Vec<u8> {
         let first = 2 * self.position;
@@ -329,6 +338,7 @@ fn run(socket: &UdpSocket, shared: &Mutex<Shared>) {
         ssrc: 0x5700_0000 | u32::from(port),
         key: None,
         encoder: G722Encoder::new(),
+        pcmu: BTreeMap::new(),
     };
     let mut due = Instant::now();
     let mut buffer = [0u8; 2_048];
@@ -403,11 +413,12 @@ fn next_packet(sender: &mut Sender, state: &mut Shared) -> Option<Vec<u8>> {
             (G722_TYPE, sender.position as u32, false, sound)
         }
         None => {
-            let samples = (0..SAMPLES)
-                .map(|n| tone::sample(state.tone_hz, sender.position + n))
-                .map(|sample| g711::encode(state.inband.pop_front().unwrap_or(sample)))
-                .collect();
-            (0, sender.position as u32, false, samples)
+            let mut payload = sender.in_pcmu(state.tone_hz);
+            let dtmf = state.inband.drain(..payload.len().min(state.inband.len()));
+            for (byte, sample) in payload.iter_mut().zip(dtmf) {
+                *byte = g711::encode(sample);
+            }
+            (0, sender.position as u32, false, payload)
         }
     };
     sender.sequence = sender.sequence.wrapping_add(1);
@@ -473,7 +484,7 @@ fn receive(packet: &[u8], Arrival { from, at, .. }: Arrival, state: &mut Shared)
     state.last_source = Some((ssrc, sequence));
     match second & 0x7F {
         0 => {
-            let samples: Vec<i16> = payload.iter().map(|&byte| g711::decode(byte)).collect();
+            let samples = g711::decode_all(payload);
             note(packet, &samples, at, state);
             hear(samples, now, state);
         }

@@ -117,10 +117,11 @@ pub fn loud_stretches(samples: &[i16], rate: u32) -> usize {
 
 /// True for samples that are louder than silence, whatever they are.
 pub fn is_loud(samples: &[i16]) -> bool {
-    let energy = samples
-        .iter()
-        .map(|sample| (f64::from(*sample) / 32_768.0).powi(2));
-    energy.sum::<f64>() / samples.len().max(1) as f64 > SILENCE * 10.0
+    let (threshold, mut energy) = (SILENCE * 10.0 * samples.len() as f64, 0.0);
+    samples.iter().any(|sample| {
+        energy += (f64::from(*sample) / 32_768.0).powi(2);
+        energy > threshold
+    })
 }
 
 #[cfg(test)]
