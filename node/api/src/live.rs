@@ -173,7 +173,7 @@ pub struct Call {
     pub started_at: String,
     /// Queue, while queued or served from one.
     pub queue: Option<String>,
-    /// Agent, while offered or served.
+    /// The agent to whom the call is offered, or who handles it, inbound or outbound.
     pub agent: Option<String>,
     /// Customer who calls or is called.
     pub customer: Option<String>,

@@ -94,6 +94,9 @@ fn surplus_calls_reach_an_agent_or_the_opt_out_offer() {
     run(&cluster, &["agent", "pause", "a2"]);
     served.answer();
     hears(&served, AGENT_HZ, "the first callee");
+    let live = cluster.command_list(&["call", "list", "--agent", "a1"]);
+    assert_eq!(live.len(), 1, "{live:?}");
+    assert_eq!(live[0]["agent"], "a1");
     abandoned.answer();
     eventually(SOON, "the message plays", || {
         let samples = abandoned.audio().heard(Duration::from_millis(200));

@@ -5,7 +5,7 @@ use strowger_api as api;
 use strowger_core::acd::agent::{AgentActivity, AgentRow, AgentState};
 use strowger_core::call::rules::ends::CallEndpoint;
 use strowger_core::call::{CallRow, Cause, LegRole, LegRow};
-use strowger_core::ids::Extension;
+use strowger_core::ids::{AgentId, Extension};
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
 
@@ -52,6 +52,18 @@ pub fn is_outbound_call(call: &CallRow) -> bool {
     let mut roles = call.legs.iter().map(|leg| &leg.role);
     let is_dialled = call.is_originating() || roles.any(|role| matches!(role, LegRole::Trunk(..)));
     call.from.extension.is_some() && call.callback.is_none() && is_dialled
+}
+
+/// The agent who handles a live call. On a manual or campaign call, it is the latest to join of those still connected.
+pub fn handling_agent<'c>(state: &State, call: &'c CallRow) -> Option<&'c AgentId> {
+    if call.agent.is_some() || !is_outbound_call(call) {
+        return call.agent.as_ref();
+    }
+    let is_connected = |id: &&AgentId| {
+        let agent = state.agents.get(&(call.tenant.clone(), (*id).clone()));
+        agent.is_some_and(|agent| state.live_agent_leg(call, agent).is_some())
+    };
+    call.attribution().agents().filter(is_connected).last()
 }
 
 /// The leg at the other end of `own` if somebody was passed on: then the caller or the dialled party may have left.
@@ -125,7 +137,7 @@ fn reason(cause: Cause) -> &'static str {
 #[cfg(test)]
 mod tests {
     use strowger_core::desktop::session::UnansweredCall;
-    use strowger_core::ids::{AgentId, CallId, TenantId};
+    use strowger_core::ids::{CallId, TenantId};
 
     use super::*;
 

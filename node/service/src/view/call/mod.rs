@@ -120,9 +120,7 @@ fn plain_call(
         calls_out: is_called_back || agent_activity::is_outbound_call(row),
         started_at: row.started_at.rfc3339(),
         queue: row.current_queue().map(ToString::to_string),
-        agent: row
-            .agent
-            .as_ref()
+        agent: agent_activity::handling_agent(state, row)
             .or(offered)
             .or(kept)
             .map(ToString::to_string),
