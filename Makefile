@@ -152,7 +152,7 @@ else
 	from=$$(packaging/programs-of.sh "$(FROM)" "$(OUT)") && \
 	$(BUILD) && \
 	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \
-	    $(DEV) $(TESTS) --workspace --test exchange --no-capture --ignored-by 'make upgrade'
+	    $(RUN) $(TESTS) --release --workspace --test exchange --no-capture --ignored-by 'make upgrade'
 endif
 
 # Measures the sections that this build still lacks, or those in ONLY. Once all are stored, it writes the benchmarks page,
