@@ -82,6 +82,7 @@ struct Shared {
     has_g722: bool,
     sends_g722: bool,
     decoder: G722Decoder,
+    ended: bool,
     stop: bool,
     keys: VecDeque<char>,
     /// In-band DTMF samples that replace the tone.
@@ -120,6 +121,7 @@ impl Audio {
             has_g722: false,
             sends_g722: false,
             decoder: G722Decoder::new(),
+            ended: false,
             stop: false,
             keys: VecDeque::new(),
             inband: VecDeque::new(),
@@ -216,6 +218,13 @@ impl Audio {
     /// Sets the destination; `None` for none.
     pub fn set_remote(&self, remote: Option<SocketAddr>) {
         self.lock().remote = remote;
+    }
+
+    /// Stops sending at the end of the call. Late packets are still counted.
+    pub fn end(&self) {
+        let mut state = self.lock();
+        state.remote = None;
+        state.ended = true;
     }
 
     /// Turns sending on or off.
@@ -349,6 +358,10 @@ fn run(socket: &UdpSocket, shared: &Mutex<Shared>) {
             let mut state = shared.lock().unwrap_or_else(PoisonError::into_inner);
             if state.stop {
                 return;
+            }
+            if state.ended && state.remote.is_none() {
+                // Phones keep their ended calls, and a thousand that wake every 20 ms take a whole core.
+                due = now + Duration::from_secs(2);
             }
             if let Some(packet) = next_packet(&mut sender, &mut state)
                 && let Some(remote) = state.remote

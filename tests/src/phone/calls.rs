@@ -267,6 +267,6 @@ impl Record {
         self.view.ended_by_peer = by_peer;
         self.answer_at = None;
         self.hang_up_at = None;
-        self.audio.set_remote(None);
+        self.audio.end();
     }
 }
