@@ -72,9 +72,10 @@ test-long-core test-long-sim: test-long-%:
 	$(RUN) $(TESTS) --release --workspace --test $(subst core,centre,$*) \
 	    --test-threads $(THREADS) $(OF_PART)
 
+# Unoptimised, the test phones would need more CPU than the cluster.
 test-long-load: test-long-%:
 	$(BUILD)
-	STROWGER_BIN_DIR="$(RELEASE)" $(DEV) $(TESTS) --workspace --test exchange --no-capture $(OF_PART)
+	STROWGER_BIN_DIR="$(RELEASE)" $(RUN) $(TESTS) --release --workspace --test exchange --no-capture $(OF_PART)
 
 # Installs HEAD with `cargo install --git`, deletes the sources and places a call. It compiles everything, even RocksDB.
 test-install:
