@@ -63,7 +63,7 @@ const PARTS: &[Part] = &[
     ("media", 5, media),
     ("audio", 4, audio),
     ("idle", 5, idle::measure),
-    ("import", 2, import::measure),
+    ("import", 6, import::measure),
 ];
 
 fn main() -> ExitCode {

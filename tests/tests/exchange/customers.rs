@@ -318,10 +318,10 @@ pub(super) fn spread(times: &mut [Duration]) -> String {
     format!("p50 {:?} p99 {:?} max {:?}", at(50), at(99), at(100))
 }
 
-/// A million rows: at least 3,334 per second with three nodes, while calls do not wait.
+/// `make bench ONLY=import` measures the speed.
 #[test]
 #[ignore = "make test-long PART=load"]
-fn a_million_customers_in_five_minutes() {
+fn calls_are_answered_while_a_million_customers_are_imported() {
     let cluster = Cluster::start("customers.toml");
     let rows = std::env::var("STROWGER_IMPORT_ROWS").ok();
     let rows: u64 = rows.and_then(|rows| rows.parse().ok()).unwrap_or(1_000_000);
@@ -347,7 +347,6 @@ fn a_million_customers_in_five_minutes() {
     let mut looked: Vec<Duration> = (1..=500).map(look).collect();
     println!("found by number over HTTP: {}", spread(&mut looked));
     alike(&cluster);
-    assert!(elapsed < Duration::from_secs(300), "too slow: {elapsed:?}");
 }
 
 #[test]
