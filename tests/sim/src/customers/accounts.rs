@@ -186,9 +186,10 @@ impl<'w> Accounts<'w> {
                 if self.first_level > 1 || wanted.wait_ms != contact.wait_ms {
                     wanted.wait_ms = record.first_wait().map_or(0, |wait| wait.ms);
                 }
-                // Only the contact names a voicemail.
-                if contact.message.is_some() {
-                    (wanted.channel, wanted.message) = (Channel::Message, contact.message);
+                // Only the contact names a voicemail. If an agent answered first, it remains a call.
+                wanted.message = contact.message;
+                if contact.message.is_some() && wanted.agent.is_none() {
+                    wanted.channel = Channel::Message;
                 }
                 Some(wanted)
             });
