@@ -148,7 +148,7 @@ def capture_views(programs: Path, scratch: Path, page: Page, out: Path) -> None:
             render(tmux("capture-pane", "-p", "-e", "-N"), out / f"{name}.png")
         page.open(f"{API}/wall#token={admin.read_text().strip()}")
         page.capture(out / "wallboard.png")
-        query("report", "html", str(scratch / "report.html"))
+        query("report", "html", "--period", "30d", str(scratch / "report.html"))
         page.open((scratch / "report.html").as_uri())
         page.capture(out / "report.png")
         created = query("--json", "token", "create", "--role", "agent", "--agent", "d1")
