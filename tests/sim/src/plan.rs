@@ -117,16 +117,18 @@ impl Plan {
 
     /// An hour in which agents call customers for campaigns and open cases, with a kill every minute.
     pub fn with_customers(seed: u64) -> Self {
+        let voice = Self::voice(seed);
         Self {
             busy_ms: 3_600_000,
-            call_every_ms: 1_600,
+            // Calls last longer where dialogs are lost, and would leave no agent for campaigns.
+            call_every_ms: if voice.loses_dialogs { 3_200 } else { 1_600 },
             fault_every_ms: u64::MAX,
             kill_every_ms: Some(60_000),
             nodes: 3,
             agents: 20,
             customers: 400,
             work_every_ms: 400,
-            ..Self::voice(seed)
+            ..voice
         }
     }
 
