@@ -479,9 +479,12 @@ impl World {
         let timers = timers
             .iter()
             .filter(|(key, _)| !has_dates || accounts::is_for_a_call(key));
-        let timers = timers.count();
-        if timers > 1 + agents {
-            let why = format!("{timers} deadlines stand when nothing is going on");
+        // A key begins with the time.
+        let timers: Vec<Option<strowger_core::state::Deadline>> = timers
+            .map(|(key, _)| key.get(8..).and_then(decode_row))
+            .collect();
+        if timers.len() > 1 + agents {
+            let why = format!("deadlines remain in an idle cluster: {timers:?}");
             self.broken("orphan-timer", why);
         }
     }

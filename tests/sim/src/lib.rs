@@ -95,7 +95,8 @@ use crate::world::{Event, Sim};
 /// How long there are neither callers nor faults at the start, ms.
 pub(crate) const QUIET_START: u64 = 5_000;
 /// How long the exchange may take, in ms, to finish everything after the faults have ended.
-const REST_MAX: u64 = 300_000;
+/// Waiting callers no longer hang up by then, so one who reaches voicemail records for the full five minutes.
+const REST_MAX: u64 = 600_000;
 
 /// The result of a run.
 #[derive(Clone, Debug)]
