@@ -103,8 +103,23 @@ pub enum PoolCursor {
     Start,
     /// The aged callers up to this one.
     Aged(u64),
-    /// All aged callers, and the others up to this one.
-    Ranked(Reverse<i64>, u64),
+    /// The aged callers whose order is below `aged_end`, and the others up to `last`.
+    Ranked {
+        /// The order of the first caller who was not aged.
+        aged_end: u64,
+        /// A rank and an order.
+        last: (Reverse<i64>, u64),
+    },
+}
+
+/// How a pool's callers are ordered.
+#[derive(Clone, Copy, Debug)]
+pub struct PoolScan {
+    /// The time that decides who is aged.
+    pub now: TimeMs,
+    /// Downtime ages callbacks but not calls, so an aged caller can queue behind one who is not. Below level 3, that
+    /// caller is skipped.
+    pub ranks_late_aged: bool,
 }
 
 /// All pools.
@@ -286,7 +301,7 @@ impl Dispatch {
     }
 
     /// The precedence of the first caller whom this agent could serve.
-    pub fn top_precedence_for(&self, key: &Of<AgentId>, now: TimeMs) -> Option<Precedence> {
+    pub fn top_precedence_for(&self, key: &Of<AgentId>, scan: PoolScan) -> Option<Precedence> {
         let presence = self.agents.get(key)?;
         let pools = self
             .of_agent
@@ -298,7 +313,7 @@ impl Dispatch {
             })
             .map(|id| AgentSearch::Pool(*id));
         pools
-            .filter_map(|search| Some(self.next_caller(&search, PoolCursor::Start, now)?.0))
+            .filter_map(|search| Some(self.next_caller(&search, PoolCursor::Start, scan)?.0))
             .max()
     }
 
@@ -433,7 +448,7 @@ impl Dispatch {
         &self,
         search: &AgentSearch,
         cursor: PoolCursor,
-        now: TimeMs,
+        scan: PoolScan,
     ) -> Option<(Precedence, CallId, PoolCursor)> {
         match search {
             AgentSearch::Agent(agent) => {
@@ -441,11 +456,11 @@ impl Dispatch {
                 let calls = self.meant.get(agent)?.values();
                 let all = calls.filter_map(|call| {
                     let claim = &self.calls.get(call)?.claim;
-                    Some((claim.precedence(now), *call, PoolCursor::Start))
+                    Some((claim.precedence(scan.now), *call, PoolCursor::Start))
                 });
                 all.max_by_key(|(precedence, ..)| *precedence)
             }
-            AgentSearch::Pool(id) => self.next_in_pool(self.pools.get(*id)?, cursor, now),
+            AgentSearch::Pool(id) => self.next_in_pool(self.pools.get(*id)?, cursor, scan),
         }
     }
 
@@ -453,36 +468,34 @@ impl Dispatch {
         &self,
         pool: &AgentPool,
         cursor: PoolCursor,
-        now: TimeMs,
+        scan: PoolScan,
     ) -> Option<(Precedence, CallId, PoolCursor)> {
+        let now = scan.now;
         let claim = |order: u64| {
             let call = pool.arrivals.get(&order)?;
             Some((*call, &self.calls.get(call)?.claim))
         };
-        let after = match cursor {
-            PoolCursor::Start => Some(Bound::Unbounded),
-            PoolCursor::Aged(order) => Some(Bound::Excluded(order)),
-            PoolCursor::Ranked(..) => None,
-        };
-        // Later callers have higher numbers, so the aged ones are the first by arrival.
-        if let Some(from) = after
-            && let Some((order, _)) = pool.arrivals.range((from, Bound::Unbounded)).next()
-            && let Some((call, claim)) = claim(*order).filter(|(_, claim)| claim.is_aged(now))
-        {
-            return Some((claim.precedence(now), call, PoolCursor::Aged(*order)));
-        }
-        let from = match cursor {
-            PoolCursor::Ranked(rank, order) => Bound::Excluded((rank, order)),
-            PoolCursor::Start | PoolCursor::Aged(_) => Bound::Unbounded,
+        let (aged_end, from) = if let PoolCursor::Ranked { aged_end, last } = cursor {
+            (aged_end, Bound::Excluded(last))
+        } else {
+            let from = match cursor {
+                PoolCursor::Aged(order) => Bound::Excluded(order),
+                _ => Bound::Unbounded,
+            };
+            // Later callers have higher numbers, so the aged ones are normally the first by arrival.
+            let next = pool.arrivals.range((from, Bound::Unbounded)).next();
+            let order = next.map_or(u64::MAX, |(order, _)| *order);
+            if let Some((call, claim)) = claim(order).filter(|(_, claim)| claim.is_aged(now)) {
+                return Some((claim.precedence(now), call, PoolCursor::Aged(order)));
+            }
+            (order, Bound::Unbounded)
         };
         let mut rest = pool.ranked.range((from, Bound::Unbounded));
-        rest.find_map(|(rank, order)| {
-            let (call, claim) = claim(*order).filter(|(_, claim)| !claim.is_aged(now))?;
-            Some((
-                claim.precedence(now),
-                call,
-                PoolCursor::Ranked(*rank, *order),
-            ))
+        rest.find_map(|&last| {
+            let (call, claim) = claim(last.1)?;
+            let is_due = !claim.is_aged(now) || scan.ranks_late_aged && claim.order > aged_end;
+            let next = PoolCursor::Ranked { aged_end, last };
+            is_due.then(|| (claim.precedence(now), call, next))
         })
     }
 }

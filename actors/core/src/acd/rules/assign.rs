@@ -9,7 +9,9 @@ use std::collections::BTreeMap;
 
 use crate::acd::agent::{AgentRow, AgentState};
 use crate::acd::assignment::{AgentRankFactors, Precedence};
-use crate::acd::dispatch::{AgentSearch, Dispatch, PoolCursor, PoolPresence, RoutingRequest};
+use crate::acd::dispatch::{
+    AgentSearch, Dispatch, PoolCursor, PoolPresence, PoolScan, RoutingRequest,
+};
 use crate::call::CallRow;
 use crate::ids::{AgentId, CallId, QueueName};
 use crate::limits;
@@ -42,7 +44,9 @@ impl State {
     fn search_later(&mut self, searches: &[AgentSearch]) {
         let now = self.meta.now;
         for search in searches {
-            let next = self.dispatch.next_caller(search, PoolCursor::Start, now);
+            let next = self
+                .dispatch
+                .next_caller(search, PoolCursor::Start, self.pool_scan());
             let Some((_, caller, _)) = next else { continue };
             let deadline = if self.queued_callback(caller).is_some() {
                 Deadline::Callback(caller)
@@ -250,13 +254,20 @@ impl State {
         }
     }
 
+    pub(crate) fn pool_scan(&self) -> PoolScan {
+        PoolScan {
+            now: self.meta.now,
+            ranks_late_aged: self.has_level(3),
+        }
+    }
+
     fn push_head(
         &self,
         heads: &mut BTreeMap<(Precedence, CallId), (AgentSearch, PoolCursor)>,
         search: AgentSearch,
         cursor: PoolCursor,
     ) {
-        let next = self.dispatch.next_caller(&search, cursor, self.meta.now);
+        let next = self.dispatch.next_caller(&search, cursor, self.pool_scan());
         if let Some((precedence, call, cursor)) = next {
             heads.insert((precedence, call), (search, cursor));
         }

@@ -238,10 +238,13 @@ impl State {
         search: &AgentSearch,
         yielded: &mut bool,
     ) -> Option<Match> {
-        let (lane, now) = (self.conversation_index.lanes.get(&medium)?, self.meta.now);
+        let (lane, scan) = (
+            self.conversation_index.lanes.get(&medium)?,
+            self.pool_scan(),
+        );
         let mut cursor = PoolCursor::Start;
         loop {
-            let (precedence, seeker, next) = lane.next_caller(search, cursor, now)?;
+            let (precedence, seeker, next) = lane.next_caller(search, cursor, scan)?;
             let row = self.conversations.get(&InteractionId(seeker.0))?;
             let mut waits_for_call = false;
             // Overlapping chats would otherwise keep an agent from a waiting call for ever.
@@ -249,7 +252,7 @@ impl State {
                 let yields = row.is_blocking()
                     && self
                         .dispatch
-                        .top_precedence_for(&(row.tenant.clone(), (*agent).clone()), now)
+                        .top_precedence_for(&(row.tenant.clone(), (*agent).clone()), scan)
                         > Some(precedence);
                 waits_for_call |= yields;
                 !yields
