@@ -64,7 +64,7 @@ contact_table! {
         /// What a caller who hung up in a queue or IVR was hearing: `greeting`, `recording_notice`, `announcement`,
         /// `advert`, `music`, `ringback`, `silence`, `menu:NAME` or `flow:NAME step N`. From feature level 3.
         hangup_prompt: Text = cdr.hangup_prompt.as_ref().map(ToString::to_string),
-        /// The last queue, or the campaign's.
+        /// The last queue, or the campaign's. A queue that the call left by overflow is only in `queue_visits`.
         queue: Text = contact.attribution.queue(),
         /// The agent who answered there, or else who placed or answered the call.
         agent: Text = cdr.agent,
