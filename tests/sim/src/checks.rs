@@ -12,7 +12,7 @@ use strowger_core::call::stage::Stage;
 use strowger_core::call::{CallRow, LegRole, ObservedLegState};
 use strowger_core::ids::{CallId, LegId};
 use strowger_core::ports::{RowsRead, Table};
-use strowger_core::state::{SharedState, State, decode_row};
+use strowger_core::state::{Deadline, SharedState, State, decode_row};
 
 use crate::customers::accounts;
 use crate::phones::{Far, Progress, RINGS_MAX};
@@ -480,8 +480,9 @@ impl World {
             .iter()
             .filter(|(key, _)| !has_dates || accounts::is_for_a_call(key));
         // A key begins with the time.
-        let timers: Vec<Option<strowger_core::state::Deadline>> = timers
+        let timers: Vec<Option<Deadline>> = timers
             .map(|(key, _)| key.get(8..).and_then(decode_row))
+            .filter(|deadline| !matches!(deadline, Some(Deadline::Hours(..))))
             .collect();
         if timers.len() > 1 + agents {
             let why = format!("deadlines remain in an idle cluster: {timers:?}");

@@ -201,7 +201,7 @@ impl World {
                 if task
                     .attempts
                     .iter()
-                    .any(|attempt| self.books.dialled.contains(&attempt.call))
+                    .any(|attempt| self.books.dialled.contains_key(&attempt.call))
                 {
                     return Some("leads dialled");
                 }

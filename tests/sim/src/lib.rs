@@ -97,6 +97,8 @@ pub(crate) const QUIET_START: u64 = 5_000;
 /// How long the exchange may take, in ms, to finish everything after the faults have ended.
 /// Waiting callers no longer hang up by then, so one who reaches voicemail records for the full five minutes.
 const REST_MAX: u64 = 600_000;
+/// Added for each phone in a call, since two agents may have to serve hundreds of callers.
+const REST_PER_PHONE: u64 = 5_000;
 
 /// The result of a run.
 #[derive(Clone, Debug)]
@@ -189,7 +191,13 @@ async fn play(plan: Plan) -> Outcome {
     sim.play(QUIET_START + plan.busy_ms).await;
     sim.world().calm_down();
     let mut until = QUIET_START + plan.busy_ms;
-    let last = until + REST_MAX;
+    let phones = sim
+        .world()
+        .fars
+        .values()
+        .filter(|far| far.is_live())
+        .count();
+    let last = until + REST_MAX + REST_PER_PHONE * phones as u64;
     loop {
         until += 5_000;
         sim.play(until).await;

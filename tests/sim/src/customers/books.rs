@@ -35,8 +35,8 @@ pub struct Books {
     pub callers: BTreeMap<CallId, CustomerId>,
     /// Numbers that nobody may dial for campaigns, and since when.
     pub opted_out: BTreeMap<E164, TimeMs>,
-    /// Calls in which a customer was dialled for a campaign.
-    pub dialled: BTreeSet<CallId>,
+    /// Calls in which a customer was dialled for a campaign, with the date at the time. A clock step shifts the CDR's.
+    pub dialled: BTreeMap<CallId, TimeMs>,
     /// How many of them there were.
     pub dials: u64,
     /// Calls for each task since its customer last answered, or agreed on a time.
@@ -232,9 +232,10 @@ impl Books {
         let Some(at) = outside.next().map(|leg| leg.started_at) else {
             return Ok(());
         };
-        if !self.dialled.insert(call) {
+        if self.dialled.contains_key(&call) {
             return Ok(());
         }
+        self.dialled.insert(call, at);
         self.dials += 1;
         let tries = self.tries.entry(task.id).or_default();
         *tries += 1;

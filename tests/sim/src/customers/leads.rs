@@ -187,7 +187,8 @@ impl World {
     fn judge_lead_call(&mut self, record: &CdrRow) -> Option<&'static str> {
         let (task, person) = with_person(record.task.as_ref()?)?;
         let legs = record.legs.iter().filter(|leg| is_outside(leg));
-        let dialled_at = legs.map(|leg| leg.started_at).min()?;
+        let recorded_at = legs.map(|leg| leg.started_at).min()?;
+        let dialled_at = *self.books.dialled.get(&record.call).unwrap_or(&recorded_at);
         if !self.books.leads.judged.insert(record.call) {
             return None;
         }
