@@ -106,17 +106,15 @@ fn timers_and_durations_survive_any_step() {
 }
 
 #[test]
-fn a_callback_aged_by_downtime_is_served_behind_a_younger_call() {
+fn a_callback_aged_by_downtime_is_not_hidden_by_a_younger_call() {
     let mut world = callback::world();
     world.register("1005", "desk", 36_000);
     let call = world.call("anonymous", "4008");
     let origin = callback::taken(&mut world, "1005");
     step(&mut world, 2 * HOUR, StepCause::Start);
     callback::bob_works(&mut world);
-    assert_eq!(world.offered_to(call).as_deref(), Some("bob"));
-    world.advance(15_000);
-    assert_eq!(world.offered_to(call), None, "bob missed the call");
     assert!(callback::attempt(&world, origin).is_some());
+    assert!(world.row(call).is_waiting());
 }
 
 #[test]
