@@ -48,6 +48,12 @@ pub fn is_recording() -> bool {
     std::env::var_os("STROWGER_RECORD").is_some()
 }
 
+/// The golden log of `level`, which is compressed from level 3 on.
+pub fn golden_log(level: u32) -> PathBuf {
+    let suffix = if level < 3 { "log" } else { "log.gz" };
+    path(&format!("actors/core/tests/centre/golden-{level}.{suffix}"))
+}
+
 fn path(relative: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("../..")
@@ -83,9 +89,7 @@ mod tests {
         };
         let entries = std::fs::read_dir(directory).expect("a release has fixtures");
         let mut files: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
-        files.extend(
-            (level > 0).then(|| path(&format!("actors/core/tests/centre/golden-{level}.log"))),
-        );
+        files.extend((level > 0).then(|| golden_log(level)));
         files.sort();
         files
     }

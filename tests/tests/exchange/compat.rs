@@ -65,6 +65,11 @@ fn level_2_has_rows_in_every_table() {
     assert_tables("level-2", &[]);
 }
 
+#[test]
+fn level_3_fixture_passes_every_check() {
+    assert_fixture("level-3");
+}
+
 /// Every check of a fixture of level 3 or later.
 fn assert_fixture(format: &str) {
     assert_tables(format, &tables::EMPTY_FROM_LEVEL_3);

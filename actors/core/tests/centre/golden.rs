@@ -1,9 +1,14 @@
-//! The decisions of a sealed feature level never change. `golden-N.log` holds runs from an empty state, each with the
+//! The decisions of a sealed feature level never change. Its golden log holds runs from an empty state, each with the
 //! state hash that the level's release reached. `make golden` selects them from the logs of this suite.
 
 use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use flate2::Compression;
+use flate2::read::GzDecoder;
+use flate2::write::GzEncoder;
 use strowger_core::encoding::names::visit_names;
 use strowger_core::levels::DECLARED;
 use strowger_core::ports::Machine;
@@ -20,8 +25,21 @@ const COMMAND_ENUMS: [&str; 4] = ["Command::", "Action::", "Change::", "Observat
 /// These end alike, but are data in rows.
 const ROW_ENUMS: [&str; 3] = ["ImportedChange::", "ManualAction::", "SweepAction::"];
 
-fn file(level: u32) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/centre/golden-{level}.log"))
+fn read(level: u32) -> io::Result<String> {
+    let path = releases::golden_log(level);
+    let file = File::open(&path)?;
+    if path.extension().is_some_and(|suffix| suffix == "gz") {
+        io::read_to_string(GzDecoder::new(file))
+    } else {
+        io::read_to_string(file)
+    }
+}
+
+fn write(level: u32, text: &str) -> io::Result<()> {
+    let file = File::create(releases::golden_log(level))?;
+    let mut encoder = GzEncoder::new(file, Compression::best());
+    encoder.write_all(text.as_bytes())?;
+    encoder.try_finish()
 }
 
 /// Applies an entry. Returns the variants and fields of its accepted commands.
@@ -76,7 +94,7 @@ fn verify(text: &str, level: u32) {
 #[test]
 fn sealed_levels_replay_to_their_golden_hashes() {
     for level in 1..=releases::sealed_level() {
-        let text = std::fs::read_to_string(file(level)).expect("a release has a golden log");
+        let text = read(level).expect("a release has a golden log");
         verify(&text, level);
     }
 }
@@ -140,5 +158,5 @@ fn record_the_open_level() {
         });
     }
     verify(&text, level);
-    std::fs::write(file(level), text).expect("the sources are writable");
+    write(level, &text).expect("the sources are writable");
 }
