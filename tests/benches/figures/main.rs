@@ -25,6 +25,7 @@ mod sites;
 mod takeover;
 mod workload;
 
+use std::ffi::OsStr;
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::{Command, ExitCode};
@@ -93,7 +94,7 @@ fn media(text: &mut String) {
     for name in ["WORK", "SCALE"] {
         setting(name);
     }
-    let mut cargo = Command::new(variable("CARGO").unwrap_or_else(|| "cargo".into()));
+    let mut cargo = nested_build(variable("CARGO").unwrap_or_else(|| "cargo".into()));
     let arguments = "bench --locked --workspace --bench calls";
     let (code, out, err) = run(cargo.current_dir(repository()).args(arguments.split(' ')));
     eprint!("{err}");
@@ -102,11 +103,27 @@ fn media(text: &mut String) {
 }
 
 fn audio(text: &mut String) {
-    let (code, out, err) = run(&mut Command::new(
+    let (code, out, err) = run(&mut nested_build(
         repository().join("packaging/bench-audio.sh"),
     ));
     assert_eq!(code, 0, "the audio benchmark failed:\n{out}\n{err}");
     let _ = writeln!(text, "## Audio quality\n\n{}\n", out.trim());
+}
+
+/// A command that runs cargo, without the variables that cargo set for this process. `ring`'s build script watches them,
+/// so inheriting them would rebuild most of the workspace, and again when the run resumes.
+fn nested_build(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
+    for (name, _) in std::env::vars_os() {
+        let has_prefix = |prefix| name.to_string_lossy().starts_with(prefix);
+        if ["CARGO_MANIFEST_", "CARGO_PKG_", "OUT_DIR"]
+            .into_iter()
+            .any(has_prefix)
+        {
+            command.env_remove(name);
+        }
+    }
+    command
 }
 
 /// Extension `n` of the file written for the site.
