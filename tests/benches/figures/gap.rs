@@ -36,6 +36,8 @@ const SOON: Duration = Duration::from_secs(30);
 /// How long the audio is watched before the node dies, and after.
 const BEFORE: Duration = Duration::from_secs(1);
 const AFTER: Duration = Duration::from_secs(6);
+/// A shorter gap may be jitter, unrelated to the fault.
+const INTERRUPTED_MS: f64 = 60.0;
 
 /// The rounds of each mode.
 const ROUNDS: [(&str, Victim, Fault); 5] = [
@@ -165,7 +167,7 @@ pub fn measure(text: &mut String) {
     text.push_str(
         "\nThe last five columns are milliseconds after the fault: a survivor detects the exit; the leader proposes \
          `NodeDown`; the first new owner applies it; all calls are bridged and their re-INVITEs sent; half of the \
-         streams are flowing again.\n\n",
+         interrupted streams are flowing again.\n\n",
     );
 }
 
@@ -184,9 +186,9 @@ fn record_figures(p99s: &[(Fault, Guarded)]) {
 /// Returns the p99 gap.
 fn write_row(text: &mut String, name: &str, rounds: &[Round]) -> Guarded {
     let streams = rounds.iter().flat_map(|round| &round.streams);
-    let (gaps, restored): (Vec<f64>, Vec<f64>) = streams
-        .map(|stream| (stream.pause_ms, stream.back_ms))
-        .unzip();
+    let gaps: Vec<f64> = streams.clone().map(|stream| stream.pause_ms).collect();
+    let interrupted = streams.filter(|stream| stream.pause_ms > INTERRUPTED_MS);
+    let restored: Vec<f64> = interrupted.map(|stream| stream.back_ms).collect();
     let [p50, p90, p99] = [50, 90, 99].map(|percent| percentile(&gaps, percent));
     let busy: Vec<f64> = rounds.iter().map(|round| round.busy_percent).collect();
     let moments = [0, 1, 2, 3].map(|index| {
@@ -244,8 +246,8 @@ fn round(cluster: &mut Apart, mode: Mode, media: Media, victim: Victim, fault: F
     let talks = start_calls(server, &light);
     let mut pairs: Vec<_> = (0..BARESIP_CALLS).map(|pair| talk(server, pair)).collect();
     assert_recording(cluster, victim, recorded);
-    // Only the phones' network, and only packets of the size of audio.
-    let filter = format!("udp and dst net 127.73.0.96/27 and len = {frame_bytes}");
+    // Excludes baresip, whose silent calls get only RTP keep-alives.
+    let filter = format!("udp and dst host {} and len = {frame_bytes}", phones());
     let capture = RtpCapture::start("bridge", &filter);
     let busy_percent = busy_during(BEFORE);
     let killed = fault.inject(cluster, victim);
