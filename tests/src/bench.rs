@@ -15,7 +15,9 @@ pub use guard::{
     percentile, ratio,
 };
 
+use std::ffi::OsStr;
 use std::path::PathBuf;
+use std::process::Command;
 
 use sha2::{Digest, Sha256};
 
@@ -52,6 +54,22 @@ pub fn scale_factor() -> f64 {
 /// Lets the running section finish, but keeps it off the page.
 pub fn withhold(reason: impl Into<String>) {
     figure::notes().objections.insert(reason.into());
+}
+
+/// A command that runs cargo, without the variables that cargo set for this process. `ring`'s build script watches them,
+/// so inheriting them would rebuild most of the workspace, and again when the run resumes.
+pub fn nested_build(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
+    for (name, _) in std::env::vars_os() {
+        let has_prefix = |prefix| name.to_string_lossy().starts_with(prefix);
+        if ["CARGO_MANIFEST_", "CARGO_PKG_", "OUT_DIR"]
+            .into_iter()
+            .any(has_prefix)
+        {
+            command.env_remove(name);
+        }
+    }
+    command
 }
 
 fn checksum(bytes: impl AsRef<[u8]>) -> String {

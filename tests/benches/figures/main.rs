@@ -25,13 +25,12 @@ mod sites;
 mod takeover;
 mod workload;
 
-use std::ffi::OsStr;
 use std::fmt::Write as _;
 use std::path::Path;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use strowger_tests::bench::{setting, variable};
+use strowger_tests::bench::{nested_build, setting, variable};
 use strowger_tests::programs::{repository, run};
 use strowger_tests::sipp::Counts;
 
@@ -108,22 +107,6 @@ fn audio(text: &mut String) {
     ));
     assert_eq!(code, 0, "the audio benchmark failed:\n{out}\n{err}");
     let _ = writeln!(text, "## Audio quality\n\n{}\n", out.trim());
-}
-
-/// A command that runs cargo, without the variables that cargo set for this process. `ring`'s build script watches them,
-/// so inheriting them would rebuild most of the workspace, and again when the run resumes.
-fn nested_build(program: impl AsRef<OsStr>) -> Command {
-    let mut command = Command::new(program);
-    for (name, _) in std::env::vars_os() {
-        let has_prefix = |prefix| name.to_string_lossy().starts_with(prefix);
-        if ["CARGO_MANIFEST_", "CARGO_PKG_", "OUT_DIR"]
-            .into_iter()
-            .any(has_prefix)
-        {
-            command.env_remove(name);
-        }
-    }
-    command
 }
 
 /// Extension `n` of the file written for the site.
