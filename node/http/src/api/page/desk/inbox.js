@@ -68,7 +68,9 @@ export async function accept(thread) {
 function markRead() {
   const thread = selectedThread();
   if (!thread || thread.isReleasing || isDialogOpen()) return;
-  thread.hasUnreadBelow = thread.unreadMessages.some(isBelowView);
+  // Unread messages pile up in an unfocused window, and each check searches the DOM, so only the lowest is checked.
+  const unread = new Set(thread.unreadMessages);
+  thread.hasUnreadBelow = thread.chronological.filter((message) => unread.has(message)).slice(-1).some(isBelowView);
   if (thread.unread && !thread.hasUnreadBelow && document.hasFocus()) thread.remember({ seen: thread.lastSeq });
 }
 
