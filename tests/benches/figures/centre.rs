@@ -6,6 +6,7 @@ mod desktop;
 mod site;
 
 use std::fmt::Write as _;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -125,7 +126,11 @@ fn asterisk(package: &Unpacked, agents: u32) -> Option<Run> {
     let limit = probe_limit(Centre::asterisk(package, agents), agents);
     let sizes = (1..=limit).rev().step_by(STEP);
     sizes
-        .map(|agents| run(Centre::asterisk(package, agents), agents))
+        .filter_map(|agents| {
+            let centre = Centre::asterisk(package, agents);
+            // Near its limit, Asterisk can collapse minutes into a run and stop answering, which the phones assert on.
+            catch_unwind(AssertUnwindSafe(|| run(centre, agents))).ok()
+        })
         .inspect(|run| eprint!("{}", run.row("Asterisk")))
         .find(|run| !run.load().is_overloaded())
 }
