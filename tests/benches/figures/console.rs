@@ -91,7 +91,7 @@ pub fn measure(text: &mut String) {
          consoles at 160×45 start on one node: four show the overview, three agents, two calls and one queues. Each CPU figure \
          is the median of {rounds} windows of {} s, compared with the windows without consoles before and after. The \
          slowest window completed {slowest:.0} calls/s, and {failed} calls failed. If the consoles saturate the machine, \
-         they poll less often, so their cost is approximate.\n\n\
+         they poll less often and the leader batches more, so the ratio understates their cost and can fall below 1.\n\n\
          | Consoles | Node CPU per call without them, ms | With them | Ratio |\n|---|---|---|---|",
         queues * AGENTS_PER_QUEUE,
         TALK.as_secs(),
