@@ -156,15 +156,15 @@ else
 	    $(RUN) $(TESTS) --release --workspace --test exchange --no-capture --ignored-by 'make upgrade'
 endif
 
-# Measures the sections that this build still lacks, or those in ONLY. Once all are stored, it writes the benchmarks page,
+# Measures the sections that this commit still lacks, or those in ONLY. Once all are stored, it writes the benchmarks page,
 # the README's figures and the capacity table. FROM is the baseline. See docs/internals/benchmarking.md.
 bench: FROM ?= e448b38f
 bench:
 	@packaging/setup.sh bench
 	@$(if $(filter audio,$(or $(ONLY),audio)),packaging/setup.sh pesq >/dev/null)
 	from=$(if $(FROM),$$(packaging/programs-of.sh "$(FROM)" "$(OUT)")) && \
-	$(BUILD) && \
-	FROM="$(FROM)" STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \
+	(export STROWGER_COMMIT=$$(packaging/bench-commit.sh) && $(BUILD)) && \
+	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \
 	    $(RUN) cargo bench --locked --workspace --bench figures \
 	    $(if $(ONLY),-- $(ONLY))
 

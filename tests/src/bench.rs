@@ -21,11 +21,12 @@ use std::process::Command;
 
 use sha2::{Digest, Sha256};
 
-/// The name and the binaries' directory of the baseline build, if there is one.
+/// The commit and the binaries' directory of the baseline build, if there is one.
 pub fn baseline() -> Option<(String, PathBuf)> {
-    let directory = variable("STROWGER_FROM_DIR")?;
-    let name = variable("FROM").unwrap_or_else(|| "the baseline".to_owned());
-    Some((name, directory.into()))
+    let directory = PathBuf::from(variable("STROWGER_FROM_DIR")?);
+    // packaging/programs-of.sh names the directory after the commit.
+    let commit = format!("{:.8}", directory.file_name()?.to_string_lossy());
+    Some((commit, directory))
 }
 
 /// An environment variable, unless it is empty.

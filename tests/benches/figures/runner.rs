@@ -7,12 +7,14 @@ use std::time::{Duration, Instant};
 
 use strowger_tests::bench::conditions::{Build, IDLE_PERCENT, wait_until_idle};
 use strowger_tests::bench::documents::{GENERATED, publish};
-use strowger_tests::bench::store::{Section, Store};
-use strowger_tests::bench::{recorded, variable};
+use strowger_tests::bench::store::{RESULTS, Section, Store};
+use strowger_tests::bench::{baseline, recorded};
 use strowger_tests::programs::repository;
 
 use crate::{PARTS, Part};
 
+/// The sections that compare with the baseline build.
+const WITH_BASELINE: [&str; 2] = ["compare", "idle"];
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 /// Added to three times a section's expected duration, for downloads and compilation.
 const TIMEOUT_MARGIN_MINUTES: u64 = 20;
@@ -31,14 +33,15 @@ pub fn run(only: &[&str]) -> Result<(), String> {
         }
         eprintln!("bench: {message}");
     }
-    let target =
-        repository().join(variable("CARGO_TARGET_DIR").unwrap_or_else(|| "target".to_owned()));
-    let store = Store::new(&target.join("bench"), &build);
+    let store = Store::new(&repository().join(RESULTS), &build);
     let chosen = if is_full {
         store.missing(&names)
     } else {
         only.to_vec()
     };
+    if is_full && let Some(name) = chosen.iter().find(|name| lacks_baseline(name)) {
+        return Err(format!("{name} needs a baseline: set FROM=COMMIT"));
+    }
     let parts = chosen
         .into_iter()
         .map(find)
@@ -55,6 +58,7 @@ pub fn run(only: &[&str]) -> Result<(), String> {
         let (name, began) = (part.0, Instant::now());
         let outcome = match attempt(part, &build, is_full) {
             Ok(_) if !build.objections.is_empty() => Ok("not stored".to_owned()),
+            Ok(_) if lacks_baseline(name) => Ok("not stored: it needs a baseline".to_owned()),
             Ok(section) => match store.insert(section, &Build::inspect(repository())) {
                 Ok(()) => Ok("stored".to_owned()),
                 Err(reason) if is_full => Err(reason),
@@ -90,6 +94,10 @@ pub fn run(only: &[&str]) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+fn lacks_baseline(name: &str) -> bool {
+    WITH_BASELINE.contains(&name) && baseline().is_none()
 }
 
 fn find(name: &str) -> Result<Part, String> {

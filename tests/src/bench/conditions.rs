@@ -1,4 +1,4 @@
-//! The conditions for a publishable measurement: a clean commit, its release build, a baseline and an idle machine.
+//! The conditions for a publishable measurement: a clean commit, its release build and an idle machine.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -6,7 +6,8 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use super::documents::GENERATED;
-use super::{baseline, checksum, variable};
+use super::store::RESULTS;
+use super::{checksum, variable};
 use crate::programs::{self, run};
 use crate::usage::machine_cpu_ms;
 
@@ -28,12 +29,16 @@ const OVERRIDES: [&str; 7] = [
 /// What a run measures, and on which machine.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Build {
-    /// The commit, and a checksum of the binaries, the baseline's binaries and the hardware.
+    /// The commit, and a checksum of the description and the hardware. Sections with one key belong to one run.
     pub key: String,
-    /// The commit, compiler and baseline, as published.
+    /// The commit, profile and compiler, as published.
     pub description: String,
     /// The CPU and memory, as published.
     pub hardware: String,
+    /// A checksum of the binaries.
+    pub binaries: String,
+    /// The kernel's boot ID, which tells machines of one specification apart.
+    pub boot: String,
     /// Why its results must not be published.
     pub objections: Vec<String>,
 }
@@ -41,54 +46,41 @@ pub struct Build {
 impl Build {
     /// Inspects the checkout, the binaries under test and the environment.
     pub fn inspect(root: &Path) -> Self {
-        let commit = resolve(root, "HEAD").unwrap_or_else(|| "unknown".to_owned());
+        let commit = measured_commit(root).unwrap_or_else(|| "unknown".to_owned());
         let mut objections = Vec::from_iter(uncommitted(root));
         objections.extend(not_a_release_build(root, &commit));
-        let mut directories = vec![programs::folder()];
-        let mut from = "none".to_owned();
-        if let Some((name, directory)) = baseline() {
-            // packaging/programs-of.sh names the directory after the commit.
-            match resolve(root, &name).filter(|commit| directory.ends_with(commit)) {
-                Some(commit) => from = commit,
-                None => objections.push(format!("the baseline was not built from FROM={name}")),
-            }
-            directories.push(directory);
-        } else {
-            objections.push("there is no baseline: set FROM=COMMIT".to_owned());
-        }
         let hardware = hardware();
         let (_, compiler, _) = run(Command::new("rustc").arg("--version"));
         let tuned = variable("TUNED").map_or("", |_| " with PGO, unlike the baseline");
+        let description = format!(
+            "commit {commit:.8} (release build{tuned}), {}",
+            compiler.trim()
+        );
+        let binaries = BINARIES.map(|name| checksum(fs::read(programs::path(name)).expect(name)));
         Self {
-            key: key(&commit, &directories, &hardware),
-            description: format!(
-                "commit {commit:.8} (release build{tuned}), baseline {from:.8}, {}",
-                compiler.trim()
-            ),
+            key: key(&commit, &description, &hardware),
+            description,
             hardware,
+            binaries: checksum(binaries.concat()),
+            boot: checksum(fs::read("/proc/sys/kernel/random/boot_id").expect("Linux has it")),
             objections,
         }
     }
 }
 
-pub(super) fn key(commit: &str, directories: &[PathBuf], hardware: &str) -> String {
-    let mut identity = hardware.to_owned();
-    for directory in directories {
-        for name in BINARIES {
-            let binary = fs::read(programs::path_in(directory, name)).expect("a readable binary");
-            identity.push_str(&checksum(binary));
-        }
-    }
+pub(super) fn key(commit: &str, description: &str, hardware: &str) -> String {
+    let identity = format!("{description}\n{hardware}");
     format!("{commit:.12}-{}", checksum(identity))
 }
 
-fn resolve(root: &Path, revision: &str) -> Option<String> {
-    let arguments = ["rev-parse", "--verify", &format!("{revision}^{{commit}}")];
-    let (code, commit, _) = run(Command::new("git").args(arguments).current_dir(root));
+/// The last commit of the checkout `root` that could have changed the binaries.
+pub(super) fn measured_commit(root: &Path) -> Option<String> {
+    let script = programs::repository().join("packaging/bench-commit.sh");
+    let (code, commit, _) = run(Command::new(script).current_dir(root));
     (code == 0).then(|| commit.trim().to_owned())
 }
 
-/// Ignores the generated documents, so that a section can be repeated after they were written.
+/// Ignores what `make bench` itself writes.
 pub(super) fn uncommitted(root: &Path) -> Option<String> {
     let (code, changes, error) = run(Command::new("git")
         .args([
@@ -99,6 +91,7 @@ pub(super) fn uncommitted(root: &Path) -> Option<String> {
             ".",
         ])
         .args(GENERATED.map(|path| format!(":!{path}")))
+        .arg(format!(":!{RESULTS}"))
         .current_dir(root));
     if code != 0 {
         return Some(format!("git status failed: {}", error.trim()));

@@ -1,5 +1,6 @@
 //! Generates the benchmarks page, the README's headline figures and the capacity table from one complete run.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
@@ -80,7 +81,7 @@ fn split(document: &str) -> Option<[&str; 4]> {
 
 fn page(build: &Build, sections: &[Section]) -> String {
     let mut text = format!(
-        "`make bench` measured every section with {}, on {}.\n\n\
+        "`make bench` measured every section with {}, on {}.{}\n\n\
          Nodes and load generators share the machine. Unless noted, Strowger's CPU and memory are the sum over three \
          nodes, including replication, fsync and mutual TLS. The speed of a virtual machine drifts, so compare within a \
          table. For sizing, see [capacity planning](../operators/capacity.md).\n\n\
@@ -91,6 +92,7 @@ fn page(build: &Build, sections: &[Section]) -> String {
          includes 1, the difference is within noise.\n",
         build.description,
         build.hardware,
+        resumption(sections),
         IDLE_WINDOW.as_secs(),
         TAIL_SAMPLES * 100,
         SATURATED * 100.0,
@@ -107,6 +109,28 @@ fn page(build: &Build, sections: &[Section]) -> String {
             section.name,
             section.background_percent,
             body.trim()
+        );
+    }
+    text
+}
+
+/// Discloses that a run was resumed on another machine, or with other binaries.
+fn resumption(sections: &[Section]) -> String {
+    let boots: BTreeSet<_> = sections.iter().map(|section| &section.boot).collect();
+    let builds: BTreeSet<_> = sections.iter().map(|section| &section.binaries).collect();
+    let mut text = String::new();
+    if boots.len() > 1 {
+        let _ = write!(
+            text,
+            " The run spans {} boots, on one or more machines of that specification.",
+            boots.len()
+        );
+    }
+    if builds.len() > 1 {
+        let _ = write!(
+            text,
+            " It used {} builds of that commit, whose binaries are not byte-identical.",
+            builds.len()
         );
     }
     text

@@ -1,4 +1,4 @@
-//! The finished sections of one build, from which an interrupted run resumes.
+//! The finished sections of one commit, from which an interrupted run resumes.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,6 +7,9 @@ use serde_json::{Value, from_value, json};
 
 use super::Notes;
 use super::conditions::{Build, IDLE_PERCENT};
+
+/// The stores' parent directory. Git does not ignore it, so that a commit can carry a run to another machine.
+pub const RESULTS: &str = "tests/benches/results";
 
 /// The result of one benchmark.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -19,8 +22,12 @@ pub struct Section {
     pub notes: Notes,
     /// The machine's CPU load before it started, in percent of one core.
     pub background_percent: f64,
-    /// How many results of the same build it replaced. The page discloses this.
+    /// How many results of the same run it replaced. The page discloses this.
     pub replaced: u64,
+    /// The [`Build::binaries`] that it measured.
+    pub binaries: String,
+    /// The [`Build::boot`] in which it ran.
+    pub boot: String,
 }
 
 impl Section {
@@ -37,6 +44,8 @@ impl Section {
             },
             background_percent: field("background_percent")?.as_f64()?,
             replaced: field("replaced")?.as_u64()?,
+            binaries: from_value(field("binaries")?).ok()?,
+            boot: from_value(field("boot")?).ok()?,
         })
     }
 
@@ -49,6 +58,8 @@ impl Section {
             "objections": self.notes.objections,
             "background_percent": self.background_percent,
             "replaced": self.replaced,
+            "binaries": self.binaries,
+            "boot": self.boot,
         });
         let partial = path.with_extension("part");
         fs::write(&partial, format!("{json:#}\n"))
@@ -94,7 +105,7 @@ impl<'b> Store<'b> {
                 .chain(&after.objections)
                 .cloned(),
         );
-        if after.key != self.build.key {
+        if after.key != self.build.key || after.binaries != self.build.binaries {
             objections.insert("the commit or the binaries changed during the run".to_owned());
         }
         if section.background_percent > IDLE_PERCENT {
@@ -114,7 +125,9 @@ impl<'b> Store<'b> {
             return Err(Vec::from_iter(objections).join("; "));
         }
         section.replaced = self.get(&section.name).map_or(0, |old| old.replaced + 1);
-        fs::create_dir_all(&self.directory).expect("the target directory is writable");
+        section.binaries.clone_from(&self.build.binaries);
+        section.boot.clone_from(&self.build.boot);
+        fs::create_dir_all(&self.directory).expect("the checkout is writable");
         section.write(&self.path(&section.name));
         Ok(())
     }

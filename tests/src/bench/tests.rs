@@ -8,7 +8,7 @@ use tempfile::{TempDir, tempdir};
 
 use super::conditions::{self, Build};
 use super::documents::{Figures, GENERATED, is_intact, publish};
-use super::store::{Section, Store};
+use super::store::{RESULTS, Section, Store};
 use super::*;
 use crate::programs::{fixture, repository, run};
 
@@ -17,6 +17,8 @@ fn build(key: &str) -> Build {
         key: key.into(),
         description: "commit c0ffee00".into(),
         hardware: "2 cores".into(),
+        binaries: String::new(),
+        boot: String::new(),
         objections: Vec::new(),
     }
 }
@@ -65,6 +67,12 @@ fn copy_documents() -> TempDir {
         fs::copy(repository().join(name), path).expect("writable");
     }
     root
+}
+
+fn write_file(root: &Path, name: &str) {
+    let path = root.join(name);
+    fs::create_dir_all(path.parent().expect("a parent")).expect("writable");
+    fs::write(path, name).expect("writable");
 }
 
 fn read_documents(root: &Path) -> [String; 3] {
@@ -142,7 +150,7 @@ fn overrides_and_refused_figures_withhold_the_section() {
 }
 
 #[test]
-fn a_run_resumes_only_with_the_same_build() {
+fn a_run_resumes_only_with_the_same_key() {
     let (parent, first, second) = (
         tempdir().expect("a directory"),
         build("first"),
@@ -177,6 +185,10 @@ fn an_unpublishable_result_keeps_the_stored_one() {
         objections: vec!["uncommitted".into()],
         ..build("key")
     };
+    let rebuilt = Build {
+        binaries: "other".into(),
+        ..build("key")
+    };
     let store = Store::new(parent.path(), &clean);
     store.insert(section("gap"), &clean).expect("publishable");
     let [mut busy, mut scaled, mut undefined] = ["gap"; 3].map(section);
@@ -189,6 +201,7 @@ fn an_unpublishable_result_keeps_the_stored_one() {
         (store.insert(undefined, &clean), "finite"),
         (store.insert(section("gap"), &dirty), "uncommitted"),
         (store.insert(section("gap"), &build("other")), "changed"),
+        (store.insert(section("gap"), &rebuilt), "changed"),
         (
             Store::new(parent.path(), &dirty).insert(section("gap"), &clean),
             "uncommitted",
@@ -200,36 +213,85 @@ fn an_unpublishable_result_keeps_the_stored_one() {
 }
 
 #[test]
-fn the_key_covers_commit_binaries_and_hardware() {
-    let directories = [(); 2].map(|()| tempdir().expect("a directory"));
-    let paths = directories.each_ref().map(|one| one.path().to_owned());
-    let binaries = paths
-        .each_ref()
-        .map(|path| [path.join("strowgerd"), path.join("strowger")])
-        .concat();
-    for binary in &binaries {
-        fs::write(binary, "old").expect("writable");
-    }
-    let key = |commit, hardware| conditions::key(commit, &paths, hardware);
-    let mut keys = std::collections::BTreeSet::from([
-        key("a", "x"),
-        key("a", "x"),
-        key("b", "x"),
-        key("a", "y"),
+fn the_key_covers_commit_compiler_and_hardware() {
+    let keys = std::collections::BTreeSet::from([
+        conditions::key("a", "rustc 1", "x"),
+        conditions::key("a", "rustc 1", "x"),
+        conditions::key("b", "rustc 1", "x"),
+        conditions::key("a", "rustc 2", "x"),
+        conditions::key("a", "rustc 1", "y"),
     ]);
-    assert_eq!(keys.len(), 3);
-    for binary in &binaries {
-        fs::write(binary, "new").expect("writable");
-        assert!(keys.insert(key("a", "x")));
+    assert_eq!(keys.len(), 4);
+}
+
+#[test]
+fn the_page_discloses_another_machine_or_build() {
+    let (parent, root, first) = (
+        tempdir().expect("a directory"),
+        copy_documents(),
+        build("key"),
+    );
+    let [all] = full_run(&[]);
+    let stored = Store::new(parent.path(), &first).insert(all, &first);
+    stored.expect("publishable");
+    for (boot, binaries, expected) in [
+        ("", "", [false, false]),
+        ("other", "", [true, false]),
+        ("other", "other", [true, true]),
+    ] {
+        let resumed = Build {
+            boot: boot.into(),
+            binaries: binaries.into(),
+            ..build("key")
+        };
+        let store = Store::new(parent.path(), &resumed);
+        store.insert(section("gap"), &resumed).expect("publishable");
+        let sections = store.complete(&["all", "gap"]).expect("both are stored");
+        publish(root.path(), &resumed, &sections).expect("complete");
+        let [page, ..] = read_documents(root.path());
+        assert_eq!(
+            ["2 boots", "2 builds"].map(|words| page.contains(words)),
+            expected
+        );
     }
 }
 
 #[test]
-fn only_generated_documents_may_be_uncommitted() {
+fn only_commits_that_can_change_the_binaries_start_a_new_run() {
+    let root = tempdir().expect("a directory");
+    let git = |arguments: &str| {
+        let (code, out, error) = run(Command::new("git")
+            .args(["-c", "user.name=Test", "-c", "user.email=test@example.com"])
+            .args(arguments.split(' '))
+            .current_dir(root.path()));
+        assert_eq!(code, 0, "{error}");
+        out.trim().to_owned()
+    };
+    let commit = |name: &str| {
+        write_file(root.path(), name);
+        git("add .");
+        git("commit --no-gpg-sign --no-verify -m Change");
+        Some(git("rev-parse HEAD"))
+    };
+    git("init");
+    for name in ["node/main.rs", "Cargo.lock", "docs/errors/SW0001.md"] {
+        assert_eq!(commit(name), conditions::measured_commit(root.path()));
+    }
+    let measured = conditions::measured_commit(root.path());
+    let result = format!("{RESULTS}/key/gap.json");
+    for name in GENERATED.into_iter().chain([result.as_str()]) {
+        assert_ne!(commit(name), measured);
+        assert_eq!(conditions::measured_commit(root.path()), measured, "{name}");
+    }
+}
+
+#[test]
+fn only_results_and_generated_documents_may_be_uncommitted() {
     let root = copy_documents();
     assert_eq!(run(Command::new("git").arg("init").arg(root.path())).0, 0);
+    write_file(root.path(), &format!("{RESULTS}/key/gap.json"));
     assert_eq!(conditions::uncommitted(root.path()), None);
-    fs::write(root.path().join("main.rs"), "").expect("writable");
+    write_file(root.path(), "main.rs");
     assert!(conditions::uncommitted(root.path()).is_some_and(|why| why.contains("main.rs")));
 }
 
