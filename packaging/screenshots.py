@@ -10,6 +10,7 @@ may be running.
 import base64
 import io
 import json
+import os
 import socket
 import subprocess
 import sys
@@ -116,7 +117,9 @@ class Page:
 
 @contextmanager
 def browser(scratch: Path) -> Iterator[Page]:
-    flags = ["--headless", "--no-sandbox", "--hide-scrollbars", "--lang=en"]
+    flags = ["--headless", "--hide-scrollbars", "--lang=en"]
+    if os.geteuid() == 0:
+        flags.append("--no-sandbox")
     flags += ["--remote-debugging-pipe", f"--user-data-dir={scratch}/browser"]
     ours, theirs = socket.socketpair()
     ours.settimeout(60)
@@ -148,6 +151,11 @@ def capture_views(programs: Path, scratch: Path, page: Page, out: Path) -> None:
             render(tmux("capture-pane", "-p", "-e", "-N"), out / f"{name}.png")
         page.open(f"{API}/wall#token={admin.read_text().strip()}")
         page.capture(out / "wallboard.png")
+        # The demo loads its history in the background.
+        while not (disputed := json.loads(query("--json", "review", "list", "--state=disputed"))):
+            time.sleep(0.5)
+        page.open(f"{API}/review/{disputed[0]['id']}")
+        page.capture(out / "review.png")
         query("report", "html", "--period", "30d", str(scratch / "report.html"))
         page.open((scratch / "report.html").as_uri())
         page.capture(out / "report.png")
