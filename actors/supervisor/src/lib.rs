@@ -4,12 +4,15 @@
 //! A task that returns has finished, and is not restarted. A supervised task must not leave long-lived
 //! children behind, because a restart would duplicate them.
 
+pub mod task;
+
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use strowger_types::backoff::Backoff;
 use tokio::sync::{Notify, OwnedMutexGuard, oneshot};
@@ -121,7 +124,14 @@ where
     F: Future<Output = ()> + Send + 'static,
 {
     let context = context.clone();
-    tokio::spawn(run(name.to_owned(), move || start(context.clone())))
+    spawn_erased(name, Box::new(move || Box::pin(start(context.clone()))))
+}
+
+fn spawn_erased(
+    name: &str,
+    start: Box<dyn Fn() -> BoxFuture<'static, ()> + Send>,
+) -> JoinHandle<()> {
+    task::spawn(run(name.to_owned(), start))
 }
 
 /// Spawns a task that reads a queue.
@@ -163,7 +173,7 @@ pub fn spawn_thread(name: &'static str, work: impl FnMut() + Send + 'static) {
 
 /// Runs work on the blocking pool. Its panic is the caller's, and so reaches the caller's supervisor.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    match tokio::task::spawn_blocking(work).await {
+    match task::spawn_blocking(work).await {
         Ok(value) => value,
         Err(error) if error.is_panic() => resume_unwind(error.into_panic()),
         // The runtime is shutting down.
