@@ -10,19 +10,23 @@
 //!   taken for a length that only claims to be there.
 
 pub mod bytes;
+mod decoder;
 pub mod names;
 pub mod optional_bytes;
 pub mod strict;
+#[cfg(test)]
+mod tests;
 mod texts;
+mod token;
 
 use std::cell::Cell;
-use std::io::{Cursor, ErrorKind};
+use std::fmt;
 
 use rmp_serde::config::BytesMode;
-use rmp_serde::decode::Error;
-use serde::de::{DeserializeOwned, IgnoredAny};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
+use self::decoder::Decoder;
 pub use self::texts::rewrite_strings;
 
 /// A draft that has grown beyond this is not kept for the next record.
@@ -33,20 +37,20 @@ thread_local! {
     static DRAFT: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
-/// Records inside records. The deepest of ours hold a site with rules for skills, whose brackets
-/// are bounded (`limits::SKILL_RULE_DEPTH`).
-const DEPTH_MAX: usize = 96;
-
-/// The reason why bytes are not a record of the expected type.
+/// Why bytes are not a record of the expected type.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum EncodingError {
-    /// So many bytes follow the record.
-    #[error("{0} trailing bytes after the record")]
-    Trailing(u64),
-    /// The record ends too early, is nested too deeply, or has values of another type.
-    #[error("{0}")]
-    Content(#[from] Error),
+#[error("{0}")]
+#[expect(
+    clippy::box_collection,
+    reason = "a thin pointer keeps every `Result` of the decoder small"
+)]
+pub struct EncodingError(Box<String>);
+
+impl EncodingError {
+    #[cold]
+    fn new(message: fmt::Arguments<'_>) -> Self {
+        Self(Box::new(message.to_string()))
+    }
 }
 
 /// The bytes of `value`.
@@ -102,15 +106,14 @@ pub fn encode_into<T: Serialize + ?Sized>(value: &T, bytes: &mut Vec<u8>) {
 // Readers of rows are large. Without `inline(never)`, each crate that reads a row compiles them anew.
 #[inline(never)]
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, EncodingError> {
-    // This reader takes names and texts from where they are; others copy each of them first.
-    let mut reader = rmp_serde::Deserializer::from_read_ref(bytes);
-    reader.set_max_depth(DEPTH_MAX);
-    let value = T::deserialize(&mut reader)?;
-    // Reads a single byte of whatever follows.
-    match bool::deserialize(&mut reader) {
-        Err(Error::InvalidMarkerRead(end)) if end.kind() == ErrorKind::UnexpectedEof => Ok(value),
-        _ => Err(EncodingError::Trailing(trailing(bytes)?)),
+    let mut decoder = Decoder::new(bytes);
+    let mut result = T::deserialize(&mut decoder);
+    if result.is_ok()
+        && let Err(error) = decoder.finish()
+    {
+        result = Err(error);
     }
+    result
 }
 
 /// Encodes a row's value.
@@ -130,16 +133,6 @@ pub fn decode_row<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
         ));
     }
     row
-}
-
-/// How many bytes follow the record. Only this reader knows its position. It passes over the record
-/// whatever its type is: otherwise the reader of every type would be compiled a second time.
-fn trailing(bytes: &[u8]) -> Result<u64, EncodingError> {
-    let mut reader = rmp_serde::Deserializer::new(Cursor::new(bytes));
-    // Here a variant with its content is a level of its own.
-    reader.set_max_depth(2 * DEPTH_MAX);
-    IgnoredAny::deserialize(&mut reader)?;
-    Ok(bytes.len() as u64 - reader.position())
 }
 
 /// True if `value` is the default of its type. A field that comes later than the others of its

@@ -3,8 +3,7 @@
 //! So one rule can look through the texts of all rows, those of tables that come later included. What comes out
 //! has the form in which `encode` writes it.
 
-/// Values inside values; a deeper record is left as it is.
-const DEPTH_MAX: usize = 192;
+use super::decoder::DEPTH_MAX;
 
 /// The record in `bytes` with other texts. `change` is given each text, with the name of the field in which it stands
 /// (empty outside of fields), and says what takes its place; `None` if it stays. Names of fields stay in any case.
