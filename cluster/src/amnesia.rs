@@ -25,6 +25,7 @@ use openraft::type_config::async_runtime::watch::WatchReceiver;
 use rocksdb::WriteBatch;
 use serde::{Deserialize, Serialize};
 use strowger_port::{IncarnationNumber, NodeNumber};
+use strowger_supervisor::task;
 
 use crate::beat;
 use crate::core::Core;
@@ -248,10 +249,10 @@ impl Core {
             return;
         }
         let core = self.clone();
-        tokio::spawn(async move {
+        task::spawn(async move {
             let store = core.store.clone();
             // Write this down first, because the daemon ends once the node is fenced off.
-            let kept = tokio::task::spawn_blocking(move || {
+            let kept = task::spawn_blocking(move || {
                 let value = encode(&(incarnation, index));
                 let mut batch = WriteBatch::default();
                 store.put(&mut batch, Family::Local, keys::FORGOT, &value);
@@ -301,7 +302,7 @@ impl Core {
             // No other node can lead a cluster whose only voter is this one. If one tries, this
             // node has probably forgotten the other voters, and entries it wrote since then must
             // not meet their log.
-            tokio::spawn(self.clone().ask_unknown_voter(from));
+            task::spawn(self.clone().ask_unknown_voter(from));
             return Err("this node knows of no other voter".to_owned());
         }
         Ok(())

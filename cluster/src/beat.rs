@@ -4,6 +4,7 @@
 //! processor would be woken for each, and that costs more than the work. So they share moments.
 
 use std::sync::LazyLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
@@ -13,6 +14,17 @@ const BEAT: Duration = Duration::from_millis(50);
 
 /// The first common moment.
 static FIRST: LazyLock<Instant> = LazyLock::new(Instant::now);
+
+/// The shortest period of an [`aligned_interval`] after [`slow_down`].
+const SLOW_PERIOD_MIN: Duration = Duration::from_millis(250);
+
+static IS_SLOW: AtomicBool = AtomicBool::new(false);
+
+/// Lengthens this process's shortest intervals, for [`crate::Timing::STRETCHED`]. Most of a test cluster's CPU time
+/// would otherwise go to heartbeats and housekeeping.
+pub fn slow_down() {
+    IS_SLOW.store(true, Ordering::Relaxed);
+}
 
 /// The last common moment that is not later than `pause` from now. For a `pause` below 50 ms it may
 /// have passed.
@@ -24,6 +36,11 @@ pub fn aligned_deadline(pause: Duration) -> Instant {
 /// Ticks at once, and then at common moments that are `period` apart: a multiple of 50 ms, or half of
 /// that. Missed ticks are left out.
 pub fn aligned_interval(period: Duration) -> Interval {
+    let period = if IS_SLOW.load(Ordering::Relaxed) {
+        period.max(SLOW_PERIOD_MIN)
+    } else {
+        period
+    };
     let mut ticks = interval_at(aligned_deadline(Duration::ZERO), period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     ticks

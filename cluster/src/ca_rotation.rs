@@ -14,6 +14,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use strowger_port::NodeNumber;
+use strowger_supervisor::task;
 
 use crate::core::Core;
 use crate::error::{CaError, CallError};
@@ -181,7 +182,7 @@ impl Core {
             CaRequest::Version | CaRequest::Step { .. } => return Ok(self.cas().version),
         };
         let core = self.clone();
-        let result = tokio::task::spawn_blocking(move || core.reload_identity(set)).await;
+        let result = task::spawn_blocking(move || core.reload_identity(set)).await;
         result.map_err(|_| CaError::Unconfirmed)?.map_err(|error| {
             tracing::error!(%error, "cannot update the node identity");
             CaError::Failed(format!("node_{}: {error}", self.node))

@@ -16,6 +16,7 @@ use strowger_lease::{BootTime, HeartbeatTracker, Leases};
 use strowger_port::{
     IncarnationNumber, Machine, NodeNumber, Outcome, ProposeFuture, Proposer, RequestId, RowsRead,
 };
+use strowger_supervisor::task;
 use strowger_supervisor::{spawn, spawn_consumer};
 use tokio::runtime::Runtime;
 use tokio::sync::{broadcast, mpsc, watch};
@@ -696,7 +697,10 @@ async fn start(
         transport,
         peers: Arc::new(Peers::new(events.clone())),
         leases: Leases::new(config.timing.lease),
-        pulses: Arc::new(HeartbeatTracker::new(identity.node, BootTime::now())),
+        pulses: Arc::new(
+            HeartbeatTracker::new(identity.node, BootTime::now())
+                .stretched(config.timing.silence_factor),
+        ),
         watch: death::spawn_thread(store.threads(), stop.clone())?,
         events,
         handler: arc_swap::ArcSwapOption::empty(),
@@ -709,7 +713,6 @@ async fn start(
         repairs: Default::default(),
         ca_locks: Default::default(),
         scrubbed_ms: Mutex::default(),
-        leader_contact: Default::default(),
         stalled: AtomicBool::new(false),
         process: rand::random(),
         amnesia_checked: AtomicBool::new(false),
@@ -784,7 +787,6 @@ fn run(core: &Arc<Core>, listener: std::net::TcpListener) {
     spawn("raft-metrics", core, move |core| {
         core::follow_raft(core, watcher.clone())
     });
-    spawn("raft-ticker", core, crate::ticker::run);
     spawn("lease-renewal", core, core::renew_leases);
     spawn("cluster-clock", core, crate::clock::steer);
     spawn("lease-check", core, core::check_leases_and_clocks);
@@ -807,8 +809,8 @@ fn run(core: &Arc<Core>, listener: std::net::TcpListener) {
             loop {
                 tokio::select! {
                     () = core.stop.cancelled() => return,
-                    Some(dead) = died.recv() => tokio::spawn(election::on_node_failure(core.clone(), dead)),
-                    Some(node) = fell_silent.recv() => tokio::spawn(silence::handle_silence(core.clone(), node)),
+                    Some(dead) = died.recv() => task::spawn(election::on_node_failure(core.clone(), dead)),
+                    Some(node) = fell_silent.recv() => task::spawn(silence::handle_silence(core.clone(), node)),
                 };
             }
         },

@@ -22,9 +22,11 @@ pub struct Timing {
     pub election_max: Duration,
     /// Time between two heartbeats of the leader; a multiple of the 50 ms of [`crate::beat`].
     pub heartbeat: Duration,
-    /// How long a lease lasts, counted from the quorum confirmation that it is based on; at most
-    /// [`crate::limits::LEASE_MAX`].
+    /// How long a lease lasts, counted from the quorum confirmation that it is based on. It may exceed
+    /// [`crate::limits::LEASE_MAX`] only if every node has the same timing.
     pub lease: Duration,
+    /// Multiplies the time for which heartbeats may be missing. It must be the same on every node.
+    pub silence_factor: u32,
 }
 
 impl Timing {
@@ -34,6 +36,7 @@ impl Timing {
         election_max: Duration::from_millis(600),
         heartbeat: Duration::from_millis(100),
         lease: Duration::from_millis(500),
+        silence_factor: 1,
     };
 
     /// For machines with few processors: 500/1000/150 ms, leases of 1,000 ms. There a living node
@@ -44,6 +47,16 @@ impl Timing {
         election_max: Duration::from_millis(1_000),
         heartbeat: Duration::from_millis(150),
         lease: Duration::from_millis(1_000),
+        silence_factor: 1,
+    };
+
+    /// For test clusters that share two cores with many others. A killed node is still replaced at once.
+    pub const STRETCHED: Self = Self {
+        election_min: Duration::from_millis(1_000),
+        election_max: Duration::from_millis(2_000),
+        heartbeat: Duration::from_millis(300),
+        lease: Duration::from_millis(5_000),
+        silence_factor: 20,
     };
 }
 

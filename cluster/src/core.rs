@@ -11,6 +11,7 @@ use openraft::type_config::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
 use strowger_lease::{ClusterClock, HeartbeatTracker, LeaseRequest, LeaseResponse, Leases};
 use strowger_port::{IncarnationNumber, NodeNumber};
+use strowger_supervisor::task;
 use tokio::sync::broadcast;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -56,7 +57,6 @@ pub struct Core {
     pub transport: Arc<Transport>,
     pub peers: Arc<Peers>,
     pub leases: Leases,
-    pub(crate) leader_contact: crate::ticker::LeaderContact,
     pub pulses: Arc<HeartbeatTracker>,
     /// Runs the tasks of the death watch.
     pub watch: tokio::runtime::Handle,
@@ -218,7 +218,7 @@ impl Core {
         tracing::error!(%why, "node is self-fencing");
         let _ = self.events.send(ClusterEvent::FencedOff(why));
         let core = self.clone();
-        tokio::spawn(async move {
+        task::spawn(async move {
             if let Err(error) = core.raft.shutdown().await {
                 tracing::warn!(%error, "Raft shutdown failed");
             }
@@ -412,7 +412,7 @@ pub async fn renew_leases(core: Arc<Core>) {
         if !remaining.is_zero() && !is_checking && core.needs_revalidation() {
             let confirmed = sent.plus(remaining).minus(length);
             let checking = silence::revalidate(core.clone(), leader, confirmed);
-            check = Some(tokio::spawn(checking));
+            check = Some(task::spawn(checking));
         }
     }
 }

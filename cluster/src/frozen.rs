@@ -2,10 +2,7 @@
 
 use std::path::Path;
 
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
-    VoteRequest, VoteResponse,
-};
+use openraft::raft::{AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, VoteResponse};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use strowger_frozen::Listing;
@@ -22,6 +19,7 @@ use crate::membership::{Hello, HelloResponse};
 use crate::propose::ProposalPriority;
 use crate::propose::ProposalResult;
 use crate::raft::machine::{AppliedPosition, InstallMarker};
+use crate::raft::messages::{AppendEntriesResponse, VoteRequest};
 use crate::raft::network::SnapshotHeader;
 use crate::raft::snapshot::Chunk;
 use crate::raft::{Entry, InternalCommand, InternalReply, LogId, Payload, Types, Vote};
@@ -67,10 +65,10 @@ fn log_snapshot_and_what_is_local_keep_their_encodings() {
 #[test]
 fn messages_between_nodes_keep_their_encodings() {
     Added(Listing::default())
-        .and::<VoteRequest<Types>>("VoteRequest")
+        .and::<VoteRequest>("VoteRequest")
         .and::<VoteResponse<Types>>("VoteResponse")
         .and::<AppendEntriesRequest<Types>>("AppendEntriesRequest")
-        .and::<AppendEntriesResponse<Types>>("AppendEntriesResponse")
+        .and::<AppendEntriesResponse>("AppendEntriesResponse")
         .and::<TransferLeaderRequest<Types>>("TransferLeaderRequest")
         .and::<SnapshotHeader>("SnapshotHeader")
         .and::<SnapshotResponse<Types>>("SnapshotResponse")

@@ -63,7 +63,6 @@ pub mod repair;
 pub mod scrub;
 mod server;
 mod store;
-mod ticker;
 mod transport;
 mod wipe;
 

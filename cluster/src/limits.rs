@@ -273,9 +273,6 @@ pub const POSITION_TIMEOUT: Duration = Duration::from_millis(25);
 /// Both grow with the measured round-trip time, of which at most this much counts.
 pub const ELECTION_RTT_MAX: Duration = Duration::from_millis(100);
 
-/// A new leader first assumes that a follower lacks at most this many committed entries.
-pub const PROBE_LAG: u64 = 32;
-
 /// How often a leader whose clock is wrong tries to hand over leadership.
 pub const HAND_OVER_AGAIN: Duration = Duration::from_millis(500);
 

@@ -17,6 +17,7 @@ use std::time::Duration;
 use openraft::errors::{ClientWriteError, RaftError};
 use serde::{Deserialize, Serialize};
 use strowger_port::{Outcome, Proposal, RequestId};
+use strowger_supervisor::task;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
@@ -344,7 +345,7 @@ pub async fn run_batcher(core: Arc<Core>) {
         let batch = intake.take_batch();
         began = Instant::now();
         spacing.note(began, waits.or(rested), batch.len());
-        tokio::spawn(dispatch(core.clone(), batch, slot));
+        task::spawn(dispatch(core.clone(), batch, slot));
     }
 }
 

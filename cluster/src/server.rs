@@ -3,11 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::AppendEntriesRequest;
+use openraft::type_config::async_runtime::watch::WatchReceiver;
 use quinn::RecvStream;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use strowger_port::NodeNumber;
+use strowger_supervisor::task;
 
 use crate::admission;
 use crate::cluster::RequestPriority;
@@ -18,6 +20,7 @@ use crate::limits;
 use crate::liveness::BootTime;
 use crate::liveness::death::{Greeting, WatchIdentity};
 use crate::liveness::election::Position;
+use crate::raft::messages::{AppendEntriesResponse, VoteRequest};
 use crate::raft::network::SnapshotHeader;
 use crate::raft::snapshot::{SnapshotRows, SnapshotWriter};
 use crate::raft::{InternalCommand, InternalReply, Snapshot, Types};
@@ -81,12 +84,11 @@ impl Core {
         match kind {
             StreamKind::Amnesia => {
                 let report = read(&body)?;
-                let answer =
-                    tokio::task::spawn_blocking(move || self.answer_amnesia_check(from, &report));
+                let answer = task::spawn_blocking(move || self.answer_amnesia_check(from, &report));
                 reply(answer.await.map_err(|error| error.to_string())?)
             }
-            StreamKind::Vote => reply(self.raft.vote(read(&body)?).await),
-            StreamKind::PreVote => reply(self.raft.pre_vote(read(&body)?).await),
+            StreamKind::Vote => reply(self.raft.vote(self.read_vote_request(&body)?).await),
+            StreamKind::PreVote => reply(self.raft.pre_vote(self.read_vote_request(&body)?).await),
             StreamKind::Append => self.serve_append(read(&body)?).await,
             StreamKind::Transfer => reply(self.raft.handle_transfer_leader(read(&body)?).await),
             StreamKind::Propose => {
@@ -115,13 +117,15 @@ impl Core {
         }
     }
 
+    fn read_vote_request(&self, body: &[u8]) -> Result<openraft::raft::VoteRequest<Types>, String> {
+        let own_vote = self.raft.metrics().borrow_watched().vote;
+        Ok(read::<VoteRequest>(body)?.into_raft(own_vote))
+    }
+
     async fn serve_append(&self, request: AppendEntriesRequest<Types>) -> Result<Vec<u8>, String> {
-        let arrived = tokio::time::Instant::now();
-        let response = self.raft.append_entries(request).await;
-        if matches!(response, Ok(AppendEntriesResponse::Success)) {
-            self.leader_contact.record(arrived);
-        }
-        reply(response)
+        let last = request.last_log_id();
+        let result = self.raft.append_entries(request).await;
+        reply(result.map(|result| AppendEntriesResponse::new(result, last)))
     }
 
     async fn hand_over(

@@ -50,6 +50,7 @@ use strowger_sip::transport::{LocalCertResolver, Network, RateLimits};
 use strowger_speech::sounds::AudioCache;
 use strowger_speech::tts::{self, TtsEngine};
 use strowger_statistics::mos::MosHistogram;
+use strowger_supervisor::task;
 use strowger_telephony::audio::quality;
 use strowger_telephony::failover::{addresses, host_status};
 use strowger_telephony::trunk::tls;
@@ -574,7 +575,7 @@ impl Node {
                 written.clone_from(&urls);
                 let data = config.data.clone();
                 // The disk may hang. If it is full, commands learn of the other nodes by themselves.
-                tokio::task::spawn_blocking(move || bootstrap::write_nodes(&data, &urls));
+                task::spawn_blocking(move || bootstrap::write_nodes(&data, &urls));
             }
             tokio::time::sleep(limits::STATUS_INTERVAL).await;
             self.tell_status();
@@ -772,7 +773,7 @@ fn certificate_of_sip(
 /// the cluster part has stopped; whatever still uses the store after that ends with the
 /// process.
 async fn close(cluster: Cluster) {
-    let closing = tokio::task::spawn_blocking(move || cluster.close());
+    let closing = task::spawn_blocking(move || cluster.close());
     let _ = tokio::time::timeout(CLOSING, closing).await;
 }
 
@@ -786,6 +787,11 @@ pub fn cluster_config(config: &NodeConfig) -> ClusterConfig {
     if std::thread::available_parallelism().is_ok_and(|processors| processors.get() < 4) {
         settings.timing = Timing::STARVED;
     }
+    // Leases are only safe if all nodes agree on them, so this is no setting for operators.
+    if cfg!(debug_assertions) && std::env::var_os("STROWGER_STRETCH_LEASES").is_some() {
+        settings.timing = Timing::STRETCHED;
+        strowger_cluster::beat::slow_down();
+    }
     let files = descriptors::fd_budget().store_files;
     settings.store_files_max = i32::try_from(files).unwrap_or(i32::MAX);
     settings.is_own_affair = is_proposer_local;
@@ -797,7 +803,7 @@ pub fn cluster_config(config: &NodeConfig) -> ClusterConfig {
 /// Opens the cluster part and the store, on a thread that may block.
 async fn open(config: &NodeConfig, machine: impl Machine) -> Result<Cluster, OperatorError> {
     let settings = cluster_config(config);
-    let opening = tokio::task::spawn_blocking(move || Cluster::open(settings, machine));
+    let opening = task::spawn_blocking(move || Cluster::open(settings, machine));
     let opened = opening.await;
     let opened =
         opened.map_err(|error| OperatorError::from_error(code::START, &error, "check the log"))?;

@@ -95,7 +95,7 @@ impl Leases {
     /// Leases that last for `length` when this node is the leader.
     pub fn new(length: Duration) -> Self {
         let state = State {
-            length: length.min(limits::LEASE_MAX),
+            length,
             ..State::default()
         };
         Self {

@@ -73,6 +73,8 @@ struct State {
     /// This node has applied the log of a leader that a quorum confirmed at this time.
     checked: BootTime,
     checks: u64,
+    /// See [`HeartbeatTracker::stretched`].
+    factor: u32,
 }
 
 /// A node from which a pulse has come.
@@ -107,11 +109,19 @@ impl HeartbeatTracker {
             voters: None,
             checked: BootTime::default(),
             checks: 0,
+            factor: 1,
         };
         Self {
             own,
             state: Mutex::new(state),
         }
+    }
+
+    /// Multiplies [`limits::ECHO_LEASE`] and the silence after which a peer is reported.
+    #[must_use]
+    pub fn stretched(mut self, factor: u32) -> Self {
+        self.state.get_mut().factor = factor;
+        self
     }
 
     /// The next pulse for this incarnation of `node`.
@@ -135,7 +145,7 @@ impl HeartbeatTracker {
                 .map(VotersHash::from_voters)
                 .unwrap_or_default(),
             reports: peer.map_or(0, |peer| peer.reports),
-            is_urgent: !same.is_some_and(|peer| is_prompt(&peer.last, now)),
+            is_urgent: !same.is_some_and(|peer| is_prompt(&peer.last, now, state.factor)),
         }
     }
 
@@ -163,7 +173,7 @@ impl HeartbeatTracker {
             return;
         }
         let mut state = self.state.lock();
-        let permitted = state.started;
+        let (permitted, factor) = (state.started, state.factor);
         let peer = state.peers.entry(node).or_insert_with(|| Peer {
             permitted,
             ..Peer::default()
@@ -172,7 +182,7 @@ impl HeartbeatTracker {
         if !is_same || pulse.reports != peer.last.reports {
             peer.reported_us = now.min(permit_end(peer.permitted));
         }
-        if is_prompt(&pulse, now) {
+        if is_prompt(&pulse, now, factor) {
             (peer.permit, peer.permitted) = (Some(pulse.sent), now);
         } else if !is_same {
             peer.permit = None;
@@ -238,7 +248,9 @@ impl HeartbeatTracker {
     pub fn is_overdue(&self, node: NodeNumber, now: BootTime) -> bool {
         let state = self.state.lock();
         let peer = state.peers.get(&node);
-        peer.is_some_and(|peer| peer.may_report(now) && now.since(peer.heard) >= limits::MISSED)
+        peer.is_some_and(|peer| {
+            peer.may_report(now) && now.since(peer.heard) >= limits::MISSED * state.factor
+        })
     }
 
     /// True if the machine of `node` is to be probed now; the probe then counts as sent.
@@ -265,24 +277,28 @@ impl HeartbeatTracker {
         state
             .peers
             .get(&node)
-            .is_some_and(|peer| peer.is_silent(now))
+            .is_some_and(|peer| peer.is_silent(now, state.factor))
     }
 
     /// True if this node will report `node` within [`limits::FORESIGHT`], unless it hears of it meanwhile.
     pub fn is_nearly_silent(&self, node: NodeNumber, now: BootTime) -> bool {
-        let then = now.plus(limits::FORESIGHT);
+        let (state, then) = (self.state.lock(), now.plus(limits::FORESIGHT));
         let fades = |peer: &Peer| {
             // The first probe may not have been answered yet.
-            let vanishes = then.since(peer.machine_heard) >= limits::VANISHED && peer.probes > 1;
-            peer.may_report(now) && (vanishes || then.since(peer.heard) >= limits::HANGS)
+            let vanishes = then.since(peer.machine_heard) >= limits::VANISHED * state.factor
+                && peer.probes > 1;
+            peer.may_report(now)
+                && (vanishes || then.since(peer.heard) >= limits::HANGS * state.factor)
         };
-        self.state.lock().peers.get(&node).is_some_and(fades)
+        state.peers.get(&node).is_some_and(fades)
     }
 
     /// Reports `node` if it is silent, and counts its majority among these `voters`.
     pub fn report_if_silent(&self, node: NodeNumber, voters: VotersHash, now: BootTime) -> bool {
         let mut state = self.state.lock();
-        let is_reported = |peer: &&mut Peer| peer.is_silent(now) && peer.last.voters == voters;
+        let factor = state.factor;
+        let is_reported =
+            |peer: &&mut Peer| peer.is_silent(now, factor) && peer.last.voters == voters;
         let Some(peer) = state.peers.get_mut(&node).filter(is_reported) else {
             return false;
         };
@@ -315,7 +331,7 @@ impl State {
         let relied_on = peer.filter(|peer| self.checked >= peer.reported_us);
         let echo = relied_on.and_then(|peer| peer.last.echo);
         echo.map_or(Duration::ZERO, |echo| {
-            echo.plus(limits::ECHO_LEASE).since(now)
+            echo.plus(limits::ECHO_LEASE * self.factor).since(now)
         })
     }
 }
@@ -326,18 +342,19 @@ impl Peer {
         self.last.permit.is_some_and(lasts)
     }
 
-    fn is_silent(&self, now: BootTime) -> bool {
-        let has_vanished = now.since(self.machine_heard) >= limits::VANISHED
+    fn is_silent(&self, now: BootTime, factor: u32) -> bool {
+        let has_vanished = now.since(self.machine_heard) >= limits::VANISHED * factor
             && self.probes >= limits::PROBES_MIN
             && self.probed.since(self.machine_heard) >= limits::LAST_PROBE;
-        let hangs = now.since(self.heard) >= limits::HANGS && self.turns >= limits::TURNS_MIN;
+        let hangs =
+            now.since(self.heard) >= limits::HANGS * factor && self.turns >= limits::TURNS_MIN;
         self.may_report(now) && (has_vanished || hangs)
     }
 }
 
 /// True if the echo of `pulse` is worth at least half a lease at `now`.
-fn is_prompt(pulse: &Heartbeat, now: BootTime) -> bool {
-    let is_recent = |echo| now.since(echo) < limits::ECHO_LEASE / 2;
+fn is_prompt(pulse: &Heartbeat, now: BootTime, factor: u32) -> bool {
+    let is_recent = |echo| now.since(echo) < limits::ECHO_LEASE * factor / 2;
     pulse.echo.is_some_and(is_recent)
 }
 

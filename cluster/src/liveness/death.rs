@@ -24,6 +24,7 @@ use parking_lot::Mutex;
 use socket2::{SockRef, TcpKeepalive};
 use strowger_lease::HeartbeatTracker;
 use strowger_port::{IncarnationNumber, NodeNumber};
+use strowger_supervisor::task;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Builder, Handle};
@@ -236,7 +237,7 @@ async fn accept(listener: &TcpListener, member: &WatchIdentity, stop: &Cancellat
         };
         let place = lobby.acquire(remote.ip());
         let (member, watchers, stop) = (member.clone(), watchers.clone(), stop.clone());
-        tokio::spawn(async move {
+        task::spawn(async move {
             let greeted = tokio::time::timeout(limits::PROOF_WAIT, meet(stream, &member));
             let Some(Ok(Ok(greeted))) = place.run_until_evicted(greeted).await else {
                 return;

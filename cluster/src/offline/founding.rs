@@ -327,7 +327,7 @@ impl<'a> Tail<'a> {
     fn entry(
         &mut self,
         batch: &mut WriteBatch,
-        payload: EntryPayload<EntryData, NodeNumber, Peer>,
+        payload: EntryPayload<EntryData, Membership<NodeNumber, Peer>>,
     ) {
         let entry = Entry::new(LogId::new(self.leader, self.next), payload);
         let key = keys::log(self.group, self.next);

@@ -5,8 +5,8 @@ pub mod backlog;
 mod commit_notify;
 pub mod log;
 pub mod machine;
+pub mod messages;
 pub mod network;
-mod probe;
 pub mod size;
 pub mod snapshot;
 #[cfg(test)]
@@ -198,12 +198,10 @@ pub fn settings(config: &ClusterConfig) -> Result<Arc<openraft::Config>, String>
         enable_leader_restore: Some(false),
         install_snapshot_timeout: ms(limits::SNAPSHOT_IDLE_MAX),
         max_payload_entries: 256,
-        // Followers are brought up to date with log entries as long as we still have them.
-        replication_lag_threshold: config.log_kept.max(config.snapshot_every) + 1,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_every),
         max_in_snapshot_log_to_keep: config.log_kept,
         purge_batch_size: (config.log_kept / 8).clamp(1, 4_096),
-        backoff: "50ms 100ms 200ms ...500ms".to_owned(),
+        backoff: Some("50ms 100ms 200ms ...500ms".to_owned()),
         ..openraft::Config::default()
     };
     settings

@@ -13,22 +13,24 @@ use openraft::errors::{
 };
 use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
+    AppendEntriesRequest, AppendError, AppendResult, ConflictHint, SnapshotResponse,
     TransferLeaderError, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use openraft::{EntryPayload, OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use strowger_port::NodeNumber;
+use strowger_supervisor::task;
 
 use super::backlog::{MatchIndexes, SpareFlag};
 use super::commit_notify::CommitNotifier;
 use super::log::LogStore;
-use super::probe::ProbeShortcut;
+use super::messages::{self, AppendEntriesResponse};
 use super::snapshot::{SnapshotRows, encode_chunk};
 use super::{Entry, EntryData, Payload, Peer, Snapshot, SnapshotMeta, Types, Vote, weight};
 use crate::error::CallError;
 use crate::limits;
+use crate::liveness::election::Position;
 use crate::transport::Transport;
 use crate::transport::wire::{self, StreamKind};
 
@@ -55,12 +57,11 @@ pub struct PeerClient {
     log: LogStore,
     answers: MatchIndexes,
     spare: SpareFlag,
-    shortcut: ProbeShortcut,
     is_own_affair: fn(&[u8]) -> bool,
 }
 
 /// The answers to a stream of requests.
-type Appended<'a> = BoxStream<'a, Result<StreamAppendResult<Types>, RPCError<Types>>>;
+type Appended<'a> = BoxStream<'a, Result<AppendResult<Types>, RPCError<Types>>>;
 
 /// First frame of a snapshot stream.
 #[derive(Serialize, Deserialize)]
@@ -85,7 +86,6 @@ impl RaftNetworkFactory<Types> for Network {
             log: self.log.clone(),
             answers: self.answers.clone(),
             spare: SpareFlag::default(),
-            shortcut: ProbeShortcut::Untried,
             is_own_affair: self.is_own_affair,
         }
     }
@@ -116,43 +116,14 @@ impl PeerClient {
         })
     }
 
-    /// True if `rpc` probes a position that the follower is known to have.
-    async fn skips_probe(
-        &mut self,
-        rpc: &AppendEntriesRequest<Types>,
-        deadline: Duration,
-    ) -> Result<bool, RPCError<Types>> {
-        let (Some(previous), Some(end)) = (rpc.prev_log_id, rpc.entries.last()) else {
-            return Ok(false);
-        };
-        if self.shortcut == ProbeShortcut::Untried
-            && let Some(last) = self.log.committed().checked_sub(limits::PROBE_LAG)
-            && end.index() < last
-            && let Some(recent) = self
-                .log
-                .read(last, last + 1, limits::APPEND_BYTES_MAX)
-                .ok()
-                .and_then(|mut read| read.pop())
-        {
-            let request = AppendEntriesRequest::<Types> {
-                vote: rpc.vote,
-                prev_log_id: Some(recent.log_id()),
-                leader_commit: None,
-                entries: Vec::new(),
-            };
-            let response: AppendEntriesResponse<Types> = self
-                .ask(
-                    StreamKind::Append,
-                    &request,
-                    deadline,
-                    RPCTypes::AppendEntries,
-                )
-                .await?;
-            if response.is_success() {
-                self.shortcut = ProbeShortcut::Confirmed { next: 0, last };
-            }
-        }
-        Ok(self.shortcut.skips(previous.index))
+    /// The end of the follower's log. Without it openraft bisects the whole log, at one round trip per probe, and
+    /// between distant sites that would dominate a failover.
+    async fn conflict_hint(&self, deadline: Duration) -> Option<ConflictHint<Types>> {
+        let position = self
+            .transport
+            .rpc(self.target, StreamKind::Position, &(), deadline);
+        let Position(last) = position.await.ok()?;
+        Some(ConflictHint::new(last.into_iter().collect()))
     }
 
     async fn stream_snapshot(
@@ -182,7 +153,7 @@ impl PeerClient {
         let mut hasher = blake3::Hasher::new();
         while let Some(chunk) = pin.next().await.map_err(|error| broken(&error))? {
             // On Raft's only thread, this could delay heartbeats until an election cancels the transfer.
-            let encoding = tokio::task::spawn_blocking(move || encode_chunk(&chunk));
+            let encoding = task::spawn_blocking(move || encode_chunk(&chunk));
             let bytes = encoding.await.map_err(|error| broken(&error))?;
             hasher.update(&bytes);
             let sending = wire::send_frame(&mut send, &bytes);
@@ -244,7 +215,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         &mut self,
         rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         // Entries may be large, and the peer must sync them. Neither is true for heartbeats.
         let deadline = if rpc.entries.is_empty() {
             option.hard_ttl()
@@ -253,10 +224,6 @@ impl RaftNetworkV2<Types> for PeerClient {
             let ms = u64::try_from(bytes * 1_000 / limits::APPEND_RATE_MIN).unwrap_or(0);
             option.hard_ttl().max(Duration::from_millis(500)) + Duration::from_millis(ms)
         };
-        if self.skips_probe(&rpc, deadline).await? {
-            // Acknowledging any entry of the request would also renew the leader's lease.
-            return Ok(AppendEntriesResponse::PartialSuccess(rpc.prev_log_id));
-        }
         let before = self.log.committed();
         let asked = self.ask(StreamKind::Append, &rpc, deadline, RPCTypes::AppendEntries);
         let answer = asked.await?;
@@ -268,7 +235,25 @@ impl RaftNetworkV2<Types> for PeerClient {
                 self.answers.record(self.target, last);
             }
         }
-        Ok(answer)
+        Ok(match answer {
+            AppendEntriesResponse::Success => Ok(rpc.last_log_id()),
+            AppendEntriesResponse::PartialSuccess(matched) => Ok(matched),
+            AppendEntriesResponse::HigherVote(vote) => Err(AppendError::HigherVote(vote)),
+            AppendEntriesResponse::Conflict => {
+                let log_id = rpc.prev_log_id.ok_or_else(|| {
+                    NetworkError::from_string(
+                        "the follower reported a conflict at the start of the log",
+                    )
+                })?;
+                // openraft ignores the hint of a heartbeat.
+                let hint = if rpc.entries.is_empty() {
+                    None
+                } else {
+                    self.conflict_hint(deadline).await
+                };
+                Err(AppendError::Conflict { log_id, hint })
+            }
+        })
     }
 
     async fn vote(
@@ -276,6 +261,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         rpc: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+        let rpc = messages::VoteRequest::from(rpc);
         self.ask(StreamKind::Vote, &rpc, option.hard_ttl(), RPCTypes::Vote)
             .await
     }
@@ -285,6 +271,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         rpc: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+        let rpc = messages::VoteRequest::from(rpc);
         self.ask(StreamKind::PreVote, &rpc, option.hard_ttl(), RPCTypes::Vote)
             .await
     }

@@ -30,6 +30,7 @@ use source::{RepairRequest, RepairSnapshot};
 pub(crate) use stores::discard;
 pub use stores::staging_dir;
 use stores::{Checkpoint, NewStore, Salvage};
+use strowger_supervisor::task;
 
 const RETRY: Duration = Duration::from_millis(100);
 
@@ -149,7 +150,7 @@ impl Repair<'_> {
             if Instant::now() >= next_report {
                 next_report = Instant::now() + limits::PROGRESS_INTERVAL;
                 let Progress { rows, total, .. } = progress;
-                tokio::spawn(peers.clone().report(Unavailable::Repairing { rows, total }));
+                task::spawn(peers.clone().report(Unavailable::Repairing { rows, total }));
             }
             (self.progress)(progress);
         }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use strowger_port::{IncarnationNumber, NodeNumber, Outcome};
+use strowger_supervisor::task;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
@@ -107,7 +108,7 @@ impl Core {
             .map_err(|error| error.to_string())?;
         let (session, (fetches, inbox)) = (rand::random(), mpsc::channel(1));
         self.repairs.0.lock().insert(node, (session, fetches));
-        tokio::spawn(send_chunks(pin, inbox));
+        task::spawn(send_chunks(pin, inbox));
         tracing::info!(node, "sending a snapshot to repair a node");
         let rows = Family::REPLICATED.map(|family| {
             let family = self.store.family(family);

@@ -38,6 +38,7 @@ use crate::identity::{ClusterId, Identity, Keyring, name_of, subject_of};
 use crate::limits;
 use crate::lobby::PreAuthLimiter;
 use handshake::BuildAnnouncement;
+use strowger_supervisor::task;
 use wire::{StreamKind, WireError};
 
 /// A boxed future of this crate's servers.
@@ -233,7 +234,7 @@ impl Transport {
                     incoming = transport.endpoint.accept() => incoming,
                 };
                 let Some(incoming) = incoming else { break };
-                tokio::spawn(transport.clone().accept(incoming));
+                task::spawn(transport.clone().accept(incoming));
             }
             transport.endpoint.close(wire::CLOSE_GONE, b"closing");
         });
@@ -566,8 +567,8 @@ impl Transport {
             state.incompatible = None;
             state.connection = Some(connection.clone());
         }
-        tokio::spawn(self.clone().close_when_untrusted(node, connection.clone()));
-        tokio::spawn(self.clone().serve(node, peer.clone(), connection));
+        task::spawn(self.clone().close_when_untrusted(node, connection.clone()));
+        task::spawn(self.clone().serve(node, peer.clone(), connection));
     }
 
     async fn accept(self: Arc<Self>, incoming: quinn::Incoming) {
@@ -659,20 +660,20 @@ impl Transport {
         let Some(server) = self.server() else {
             return;
         };
-        tokio::spawn(serve_notices(server.clone(), node, connection.clone()));
+        task::spawn(serve_notices(server.clone(), node, connection.clone()));
         loop {
             tokio::select! {
                 () = self.stop.cancelled() => break,
                 stream = connection.accept_bi() => match stream {
                     Ok((send, receive)) => {
                         peer.state.lock().refusals = 0;
-                        tokio::spawn(serve_stream(server.clone(), node, send, receive));
+                        task::spawn(serve_stream(server.clone(), node, send, receive));
                     }
                     Err(_) => break,
                 },
                 stream = connection.accept_uni() => match stream {
                     Ok(receive) => {
-                        tokio::spawn(serve_messages(server.clone(), node, receive));
+                        task::spawn(serve_messages(server.clone(), node, receive));
                     }
                     Err(_) => break,
                 },

@@ -13,6 +13,9 @@ const DEPTH_MAX: usize = 48;
 /// Written in a description for a part that was not examined.
 const UNKNOWN: &str = "…";
 
+/// openraft refuses a voter without a node, so the key in this struct's `nodes` repeats the voter in its `configs`.
+const MEMBERSHIP: &str = "Membership";
+
 type Variants = &'static [&'static str];
 
 /// An enum as far as it was seen.
@@ -43,6 +46,10 @@ pub struct Trace {
     depth: usize,
     /// Rises with each number and text made, so that the parts of a value differ.
     made: u64,
+    /// The next number repeats the last one. See [`MEMBERSHIP`].
+    repeats: bool,
+    /// The struct that was begun last.
+    owner: &'static str,
     /// While a sample is made: the variant of the outermost enum.
     sample: Option<u32>,
     /// While a sample is made without any optional value.
@@ -139,7 +146,7 @@ impl Trace {
 
     fn number(&mut self) -> u64 {
         self.made += 1;
-        self.made
+        self.made - u64::from(std::mem::take(&mut self.repeats))
     }
 
     /// The variant of an enum that is to be made next.
@@ -358,6 +365,7 @@ impl<'de> Deserializer<'de> for Maker<'_> {
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         let length = usize::from(self.0.depth < DEPTH_MAX);
+        self.0.repeats = self.0.owner == MEMBERSHIP;
         let mut parts = Parts::new(self.0, length);
         let value = visitor.visit_map(&mut parts)?;
         let shape = match parts.found.as_slice() {
@@ -374,6 +382,7 @@ impl<'de> Deserializer<'de> for Maker<'_> {
         fields: Variants,
         visitor: V,
     ) -> Result<V::Value, Error> {
+        self.0.owner = name;
         let (value, parts) = Parts::read(self.0, fields.len(), visitor)?;
         self.0.note_struct(name, named(fields, &parts));
         Ok(value)
