@@ -5,7 +5,7 @@ import { say } from '../say.js';
 import { closeDialogOf, isDialogOpen } from './dialog.js';
 import { guardTyping, isMidText } from './keyboard.js';
 import { alertAgent } from './notifications.js';
-import { POLL_MS, inform, redraw, store } from './store.js';
+import { POLL_MS, inform, isEditing, redraw, store } from './store.js';
 import { Thread, recoverOrphans } from './thread.js';
 import { collapseTools } from './tools.js';
 import { isBelowView } from './transcript.js';
@@ -33,23 +33,31 @@ export const hasInbox = () => inbox.accounts.length + threads.size + owned.size 
 export const offeredThread = () => [...threads.values()].find(({ isOffered }) => isOffered);
 export const unreadThreads = () => [...threads.values()].filter(({ isOffered, unread }) => isOffered || unread).length;
 
-/** @param {string} id Empty for the call or the agent's cases. */
-export function selectThread(id) {
+/** @param {string} id Empty for the call or the agent's cases. @param {{ afterRequest?: boolean }} [options] */
+export function selectThread(id, options) {
   selectedId = id;
   sessionStorage.setItem('thread', id);
   selectedThread()?.reload().then(markRead);
   if (id) collapseTools();
-  focusThread();
+  focusThread(options);
 }
 
-function focusThread() {
+/**
+ * While a request was under way, the agent may have moved to another field. That field keeps the focus, or the rest of
+ * an internal note would be sent to the customer.
+ * @param {{ afterRequest?: boolean }} [options]
+ */
+export function focusThread({ afterRequest = false } = {}) {
   redraw();
-  queueMicrotask(() => (document.getElementById('reply') ?? document.getElementById('transcript'))?.focus());
+  queueMicrotask(() => {
+    if (!afterRequest || !isEditing()) (document.getElementById('reply') ?? document.getElementById('transcript'))?.focus();
+  });
 }
 
 /** Goes on to the next conversation that needs work. @param {Thread} thread */
 export function leaveThread({ row }) {
-  if (selectedId === row.id) selectThread((!store.desk?.call && [...threads.keys()].find((id) => id !== row.id)) || '');
+  const next = (!store.desk?.call && [...threads.keys()].find((id) => id !== row.id)) || '';
+  if (selectedId === row.id) selectThread(next, { afterRequest: true });
 }
 
 export function selectNextThread() {
@@ -61,7 +69,7 @@ export function selectNextThread() {
 export async function accept(thread) {
   if (!thread) return;
   selectThread(thread.row.id);
-  if ((await thread.command('accept')) && thread === selectedThread()) focusThread();
+  if ((await thread.command('accept')) && thread === selectedThread()) focusThread({ afterRequest: true });
 }
 
 /** A message is read once it has been scrolled into view. */
@@ -126,7 +134,7 @@ function update(current) {
       if (thread.unread > unread && threads.has(id)) announce(thread);
     });
   }
-  if (wasShown || store.desk?.call || isMidText() || document.activeElement?.matches('input, textarea')) return;
+  if (wasShown || store.desk?.call || isMidText() || isEditing()) return;
   if (selectedThread()) focusThread();
   else if (threads.size && ![...active].some((id) => threads.has(id))) selectThread(current.interactions[0].id);
 }

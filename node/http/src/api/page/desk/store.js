@@ -58,6 +58,9 @@ export function focus(id) {
   queueMicrotask(() => document.getElementById(id)?.focus());
 }
 
+/** Whether the focus is in a form field. */
+export const isEditing = () => Boolean(document.activeElement?.matches('input, textarea, select'));
+
 /** @param {string} id */
 export const hasFocus = (id) => document.activeElement?.id === id;
 

@@ -3,7 +3,7 @@
 import { appointment, dayAfter, moment, say } from '../say.js';
 import { askTime, choose, confirm, openDialog, openForm } from './dialog.js';
 import { Entry } from './directory.js';
-import { findThread, leaveThread, selectThread } from './inbox.js';
+import { findThread, focusThread, leaveThread, selectThread, selectedThread } from './inbox.js';
 import { hasFailed } from './message-log.js';
 import { attempt, focus, inform, now, redraw, store, warn } from './store.js';
 import { stateOf } from './thread-list.js';
@@ -51,7 +51,7 @@ export async function snooze(desk, thread) {
 
 /** @param {Thread} thread */
 export async function resume(thread) {
-  if (await thread.command('resume')) focus('reply');
+  if ((await thread.command('resume')) && thread === selectedThread()) focusThread({ afterRequest: true });
 }
 
 /** @param {Thread} thread @param {string} title @param {string[]} kinds @returns {Promise<Destination | null>} */
@@ -107,7 +107,7 @@ export async function merge(thread) {
   await findThread(target.id)?.draft.flush();
   if (!(await thread.sendNote()) || !(await thread.release('merge', { into: target.id }))) return;
   inform(say('merged_into', { name: target.subject || target.address }));
-  selectThread(target.id);
+  selectThread(target.id, { afterRequest: true });
 }
 
 /** @param {Thread} thread */

@@ -36,6 +36,6 @@ async function show(log) {
     </p>
     ${Transcript('viewer', log)}`, { outlivesCall: true });
   if (opens && (!mayReopen || (await attempt(() => store.link.write('POST', `${path}/commands`, { type: 'resume' }, true))))) {
-    selectThread(row.id);
+    selectThread(row.id, { afterRequest: true });
   }
 }
