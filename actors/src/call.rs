@@ -31,6 +31,7 @@ use strowger_core::ivr::speech::{Announcement, DtmfDigit};
 use strowger_core::ports::RequestId;
 use strowger_core::state::SharedState;
 use strowger_core::state::command::{Command, Observation, Rejection, Reply};
+use strowger_supervisor::task;
 use tokio::time::Instant;
 use tracing::warn;
 
@@ -441,7 +442,7 @@ impl CallState {
         };
         let (commands, myself) = (self.context.commands.clone(), myself.clone());
         let (tenure, deadline) = (self.tenure, limits::PROPOSE);
-        tokio::spawn(async move {
+        task::spawn(async move {
             let result = match request {
                 Some(request) => commands.retry(request, &command, deadline).await,
                 None => commands.propose(&command, deadline).await,
@@ -490,7 +491,7 @@ impl CallState {
         if !merged {
             self.resting = true;
             let retry = myself.clone();
-            tokio::spawn(async move {
+            task::spawn(async move {
                 tokio::time::sleep(limits::RETRY).await;
                 let _ = retry.cast(CallMessage::Retry);
             });
@@ -616,7 +617,7 @@ impl CallState {
             return;
         }
         let (commands, call) = (self.context.commands.clone(), self.call);
-        tokio::spawn(async move {
+        task::spawn(async move {
             for _ in 0..limits::PASS_ON_TRIES {
                 let command = outbox::observations_command(call, epoch, &noted);
                 match commands.propose(&command, limits::PROPOSE).await {

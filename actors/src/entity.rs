@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
+use strowger_supervisor::task;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -72,7 +73,7 @@ impl Scope {
             Arc::clone(&self.notify),
             Arc::clone(&running),
         );
-        let task = tokio::spawn(async move {
+        let task = task::spawn(async move {
             let result = AssertUnwindSafe(effect).catch_unwind().await;
             drop(token);
             notify(result.map_or(Message::JobFailed, |()| Message::Wake));

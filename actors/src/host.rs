@@ -8,6 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use strowger_core::state::Wake;
 use strowger_supervisor::Crashes;
+use strowger_supervisor::task;
 use tokio::time::{Instant, sleep};
 
 use crate::agent::{Agent, AgentActor};
@@ -68,7 +69,7 @@ impl ActorHost {
             history.restarts += 1;
             history.not_before = Some(Instant::now() + backoff);
             let wakes = wakes.clone();
-            tokio::spawn(async move {
+            task::spawn(async move {
                 sleep(backoff).await;
                 wakes.send(id.into_wake());
             });

@@ -147,7 +147,7 @@ impl Client {
 
     /// True if `path` is answered at `endpoint`, by a node that accepts the token.
     pub fn is_served(&self, endpoint: &Endpoint, path: &str) -> bool {
-        let answer = self.attempt(endpoint, "GET", path, None::<&()>, None);
+        let answer = self.attempt(endpoint, "GET", path, None, None);
         matches!(answer, Ok((200, _)))
     }
 
@@ -165,7 +165,7 @@ impl Client {
     /// Any [`Failure`] of a request.
     pub fn get_from<T: DeserializeOwned>(&self, index: usize, path: &str) -> Result<T, Failure> {
         let endpoint = self.endpoint(index);
-        match self.attempt(&endpoint, "GET", path, None::<&()>, None) {
+        match self.attempt(&endpoint, "GET", path, None, None) {
             Ok((status, text)) => judge(&endpoint, status, &text),
             Err(missed) => Err(Failure::NoNode {
                 tried: format!("{endpoint} {}", missed.why),
@@ -298,6 +298,18 @@ impl Client {
         path: &str,
         body: Option<&impl Payload>,
     ) -> Result<T, Failure> {
+        let body = body.map(|body| body as &dyn Payload);
+        let (endpoint, status, text) = self.respond(method, path, body)?;
+        judge(&endpoint, status, &text)
+    }
+
+    /// The first node that responds, with its status and body. Not generic, so that it is compiled once.
+    fn respond(
+        &self,
+        method: &str,
+        path: &str,
+        body: Option<&dyn Payload>,
+    ) -> Result<(Endpoint, u16, String), Failure> {
         let mut tried = Vec::new();
         let mut unavailable = None;
         let (key, began) = ((method != "GET").then(retry::new_key), Instant::now());
@@ -306,9 +318,9 @@ impl Client {
             let outcome = send(&endpoint);
             if key.is_some()
                 && matches!(outcome, Ok((504, _)) | Err(Missed { sent: true, .. }))
-                && let Some((endpoint, status, text)) = self.retry(index, began, &send)
+                && let Some(response) = self.retry(index, began, &send)
             {
-                return judge(&endpoint, status, &text);
+                return Ok(response);
             }
             match outcome {
                 Ok((503, text)) => {
@@ -317,7 +329,7 @@ impl Client {
                 }
                 Ok((status, text)) => {
                     self.attach(index);
-                    return judge(&endpoint, status, &text);
+                    return Ok((endpoint, status, text));
                 }
                 Err(missed) if missed.sent && method != "GET" => {
                     return Err(Failure::NoAnswer {
@@ -338,7 +350,7 @@ impl Client {
         endpoint: &Endpoint,
         method: &str,
         path: &str,
-        body: Option<&impl Payload>,
+        body: Option<&dyn Payload>,
         key: Option<&str>,
     ) -> Result<(u16, String), Missed> {
         let url = endpoint.url(path);

@@ -20,6 +20,7 @@ use strowger_recording::chunk::ChunkIndex;
 use strowger_recording::writer::Recordings;
 use strowger_sip::endpoint::Endpoint;
 use strowger_speech::tts::TtsEngine;
+use strowger_supervisor::task;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
@@ -128,7 +129,7 @@ impl PeerService {
     ) -> Result<T, String> {
         let recordings = self.recordings.get().map(Arc::clone);
         let recordings = recordings.ok_or("this node has no recordings yet")?;
-        let work = tokio::task::spawn_blocking(move || work(&recordings));
+        let work = task::spawn_blocking(move || work(&recordings));
         work.await.map_err(|why| why.to_string())
     }
 
@@ -176,7 +177,7 @@ impl PeerService {
             PeerRequest::Ladder(threads) => {
                 let endpoint = self.signalling.get().cloned();
                 // Many long texts are looked through.
-                let reading = tokio::task::spawn_blocking(move || {
+                let reading = task::spawn_blocking(move || {
                     endpoint.map(|endpoint| endpoint.traced_messages(&threads))
                 });
                 let carried = reading.await.map_err(|why| why.to_string())?;

@@ -7,6 +7,7 @@ use strowger_core::ids::LegId;
 use strowger_core::pbx::transfer::TransferReport;
 use strowger_core::state::State;
 use strowger_core::state::command::Observation;
+use strowger_supervisor::task;
 
 use super::{CallMessage, CallState};
 use crate::limits;
@@ -72,7 +73,7 @@ impl CallState {
         self.end(other, Cause::NORMAL);
         self.lingering = Some(other);
         let myself = myself.clone();
-        tokio::spawn(async move {
+        task::spawn(async move {
             tokio::time::sleep(limits::LINGER).await;
             // The actor may have stopped meanwhile; then there is nothing to do.
             let _ = myself.cast(CallMessage::Lingered);

@@ -16,6 +16,7 @@ use strowger_core::ivr::flow::secure_dtmf::{SecretDigits, SecretVerdict};
 use strowger_core::ivr::flow::{ExpectedInput, MenuAnswer};
 use strowger_core::ivr::speech::DtmfDigit;
 use strowger_core::state::command::Observation;
+use strowger_supervisor::task;
 use tokio::time::Instant;
 
 use super::{CallMessage, CallState};
@@ -128,7 +129,7 @@ impl CallState {
     ) {
         let wait = Duration::from_millis(wait_ms);
         let (count, myself) = (self.prompted.count, myself.clone());
-        tokio::spawn(async move {
+        task::spawn(async move {
             let answer = tokio::time::timeout(wait, answer).await;
             let answer = kept(answer.unwrap_or(MenuAnswer::Silence));
             // The call may be over. Then nobody needs the answer.

@@ -15,6 +15,7 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_recording::layout::Layout;
 use strowger_recording::{catalog, chunk};
 use strowger_service::NodeContext;
+use strowger_supervisor::task;
 use tokio::sync::mpsc;
 
 use super::messages::ReferencedAudio;
@@ -114,7 +115,7 @@ pub async fn stream(
         copy.map_err(|error| OperatorError::from_error(code::REFUSED, &error, "try another node"))?;
     let (give, take) = mpsc::channel::<Result<Bytes, std::io::Error>>(4);
     let context = Arc::clone(context);
-    tokio::spawn(async move {
+    task::spawn(async move {
         let mut sender = Sender {
             give,
             hasher: blake3::Hasher::new(),

@@ -13,6 +13,7 @@ use strowger_platform::fault::{code, printable};
 use strowger_platform::http_client::Credential;
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
+use strowger_supervisor::task;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
@@ -233,7 +234,7 @@ pub(crate) async fn with_timeout<T>(
 pub(crate) async fn blocking<T: Send + 'static>(
     step: impl FnOnce() -> Result<T, String> + Send + 'static,
 ) -> Result<T, String> {
-    tokio::task::spawn_blocking(move || strowger_platform::runtime::at_low_priority(step))
+    task::spawn_blocking(move || strowger_platform::runtime::at_low_priority(step))
         .await
         .map_err(|_| "internal error; see the node's log")?
 }

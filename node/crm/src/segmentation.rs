@@ -18,6 +18,7 @@ use strowger_core::site::Site;
 use strowger_core::state::command::{Command, CrmChange, Reply};
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
+use strowger_supervisor::task;
 use tokio::runtime::Handle;
 use tokio::time::MissedTickBehavior;
 
@@ -56,7 +57,7 @@ pub async fn run_once(context: &Arc<NodeContext>) {
     };
     for (version, site) in sites {
         let own = Arc::clone(context);
-        let sorting = tokio::task::spawn_blocking(move || {
+        let sorting = task::spawn_blocking(move || {
             let sorter = Sorter {
                 rows: own.cluster.rows(),
                 runtime: Handle::current(),

@@ -12,6 +12,7 @@ use strowger_core::ids::NodeId;
 use strowger_core::security::ban::{BanLevel, source_of};
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
+use strowger_supervisor::task;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -96,7 +97,7 @@ fn listen(cti: &Arc<Cti>, address: SocketAddr, port: Port) -> io::Result<AbortOn
     SockRef::from(&socket).set_freebind_v4(true)?;
     socket.bind(address)?;
     let accepting = accept(Arc::clone(cti), socket.listen(256)?, port.protocol, tls);
-    Ok(AbortOnDropHandle::new(tokio::spawn(accepting)))
+    Ok(AbortOnDropHandle::new(task::spawn(accepting)))
 }
 
 /// TLS with the SIP certificate, which names the service addresses.

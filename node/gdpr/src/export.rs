@@ -48,6 +48,7 @@ use strowger_core::voicemail::mailbox::VoicemailRow;
 use strowger_platform::runtime::at_low_priority;
 use strowger_recording::wav::Wav;
 use strowger_service::{NodeContext, view};
+use strowger_supervisor::task;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use zip::ZipWriter;
@@ -159,10 +160,10 @@ pub fn spawn_export(
     context: Arc<NodeContext>,
     subject: Subject,
     place: OwnedSemaphorePermit,
-) -> (ExportChunks, tokio::task::JoinHandle<()>) {
+) -> (ExportChunks, task::BlockingTask<()>) {
     let (give, pieces) = mpsc::channel(4);
     let handle = Handle::current();
-    let producer = tokio::task::spawn_blocking(move || {
+    let producer = task::spawn_blocking(move || {
         let pipe = Pipe {
             give,
             handle: handle.clone(),

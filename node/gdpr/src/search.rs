@@ -18,6 +18,7 @@ use strowger_core::state::command::{Command, CrmChange, Reply};
 use strowger_platform::runtime::at_low_priority;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
+use strowger_supervisor::task;
 use tokio::time::MissedTickBehavior;
 
 use crate::limits;
@@ -77,7 +78,7 @@ async fn go_on(context: &NodeContext, next: Next) -> Result<(), String> {
         Next::Card(row) => (row, Vec::new(), Some(ErasureMatch::new(Table::Cdr, b""))),
         Next::Search(row, site) => {
             let (rows, analytics) = (context.cluster.rows(), Arc::clone(&context.analytics));
-            let searching = tokio::task::spawn_blocking(move || {
+            let searching = task::spawn_blocking(move || {
                 let (found, next) = at_low_priority(|| {
                     let index = SearchIndex::new(&analytics);
                     search(&*rows, index, &site, &row, limits::ERASURE_NOTED)

@@ -22,6 +22,7 @@ use strowger_platform::logging;
 use strowger_recording::catalog;
 use strowger_recording::store::Store;
 use strowger_service::NodeContext;
+use strowger_supervisor::task;
 use tokio::fs::{self, File};
 use tokio::time::{Instant, MissedTickBehavior};
 
@@ -97,7 +98,7 @@ async fn late(context: &Arc<NodeContext>) -> Option<u64> {
     if context.state.read().erasures.values().any(is_next) {
         return None;
     }
-    let looking = tokio::task::spawn_blocking(move || cluster.has_pending_wipe());
+    let looking = task::spawn_blocking(move || cluster.has_pending_wipe());
     let has_remains = matches!(looking.await, Ok(Ok(true)));
     has_remains.then(|| context.cluster.stats().applied)
 }
@@ -105,7 +106,7 @@ async fn late(context: &Arc<NodeContext>) -> Option<u64> {
 /// Cleans up everything that was erased up to this log index. The reason if that is not possible yet.
 async fn clean(context: &Arc<NodeContext>, upto: u64) -> Result<Option<&'static str>, String> {
     let own = Arc::clone(context);
-    let cleaning = tokio::task::spawn_blocking(move || clean_files(&own));
+    let cleaning = task::spawn_blocking(move || clean_files(&own));
     if !cleaning.await.map_err(|why| why.to_string())?? {
         return Ok(Some("recording audio is pending deletion"));
     }

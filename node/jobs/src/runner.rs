@@ -7,6 +7,7 @@ use strowger_core::operations::job::JobState;
 use strowger_platform::alarms::Severity;
 use strowger_service::NodeContext;
 use strowger_service::view::operations::jobs::{PAUSED, alarm_code};
+use strowger_supervisor::task;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -65,7 +66,7 @@ pub async fn run_on_leader<T: Clone + PartialEq + Send + Sync + 'static, Q: Queu
             let task = strowger_supervisor::run(format!("{kind}:{}", id.target), move || {
                 Arc::clone(&context).run_job(kind, start.clone())
             });
-            running.push((target.clone(), AbortOnDropHandle::new(tokio::spawn(task))));
+            running.push((target.clone(), AbortOnDropHandle::new(task::spawn(task))));
         }
         context.cluster.wait_until(|| wanted() != current).await;
     }

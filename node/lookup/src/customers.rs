@@ -10,6 +10,7 @@ use strowger_core::ids::{CustomerId, TenantId};
 use strowger_core::ports::RowsRead;
 use strowger_core::site::{LookupSpec, Numbering};
 use strowger_dialplan::numbering;
+use strowger_supervisor::task;
 use tokio::time::Instant;
 
 use super::answers::{Fields, LookupResult};
@@ -32,7 +33,7 @@ impl LookupCircuit for CustomerLookup {
     async fn query(&self, key: &str, _until: Instant) -> Result<LookupResult, String> {
         let (rows, tenant) = (self.cluster.rows(), self.tenant.clone());
         let (numbering, key) = (self.numbering.clone(), key.to_owned());
-        let reading = tokio::task::spawn_blocking(move || find(&*rows, &tenant, &numbering, &key));
+        let reading = task::spawn_blocking(move || find(&*rows, &tenant, &numbering, &key));
         let found = reading.await.map_err(|why| why.to_string())?;
         let fields = found.map(fields).unwrap_or_default();
         Ok(LookupResult::from_fields(&self.spec, &fields))

@@ -16,6 +16,7 @@ use strowger_platform::alarms::wall;
 use strowger_platform::http_client::{
     Client, Credential, Destinations, LATE, describe_error, parse_json,
 };
+use strowger_supervisor::task;
 use tokio::time::Instant;
 
 use super::answers::LookupResult;
@@ -92,7 +93,7 @@ impl HttpLookup {
                 failure.why
             })
         };
-        let asked = tokio::task::spawn_blocking(asking).await;
+        let asked = task::spawn_blocking(asking).await;
         asked.unwrap_or_else(|why| Err(why.to_string()))
     }
 }

@@ -35,6 +35,7 @@ use strowger_platform::failure::Backoff;
 use strowger_platform::fault::code;
 use strowger_platform::http_client::{Credential, parse_ca_certificates};
 use strowger_platform::secrets::Vault;
+use strowger_supervisor::task;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -153,7 +154,7 @@ impl Lookups {
             && look_up.try_trip()
         {
             self.tell(&key.1, why);
-            tokio::spawn(self.watch(key, timeout_ms, look_up));
+            task::spawn(self.watch(key, timeout_ms, look_up));
         }
     }
 

@@ -19,6 +19,7 @@ use socket2::{SockRef, TcpKeepalive};
 use strowger_core::ids::LookUpName;
 use strowger_core::site::LookupSpec;
 use strowger_platform::http_client::LATE;
+use strowger_supervisor::task;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::{Mutex, mpsc, oneshot};
@@ -104,7 +105,7 @@ impl LineLookup {
         }
         let lines = self.connect().await?;
         let (sender, asked) = mpsc::channel(limits::LOOK_UPS_UNDER_WAY);
-        tokio::spawn(talk(lines, asked, self.name.clone(), self.spec.clone()));
+        task::spawn(talk(lines, asked, self.name.clone(), self.spec.clone()));
         *link = Some(sender.clone());
         Ok(sender)
     }

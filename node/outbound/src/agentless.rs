@@ -12,6 +12,7 @@ use strowger_core::state::command::{Rejection, Reply, TaskChange};
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
 use strowger_service::outbound::dnc_repair;
+use strowger_supervisor::task;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use super::{propose, sites};
@@ -82,7 +83,7 @@ async fn due_campaigns(context: &NodeContext, site: &Site) -> Vec<CampaignName> 
         due.is_some_and(|due| due <= now)
     });
     let rows = context.cluster.rows();
-    let reading = tokio::task::spawn_blocking(move || {
+    let reading = task::spawn_blocking(move || {
         open.retain(|name| {
             let first = rows.scan(Table::TaskIndex, &keys::waiting(&tenant, name), None, 1);
             with_leads.contains(name)

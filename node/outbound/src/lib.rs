@@ -20,6 +20,7 @@ use strowger_core::time::TimeMs;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
 use strowger_service::outbound::campaign_rule::{CampaignScan, CandidateBatch, ScanLimits};
+use strowger_supervisor::task;
 use tokio::time::MissedTickBehavior;
 
 /// While this node leads, fills call lists, runs agentless campaigns and raises alarms about stalled campaigns.
@@ -101,7 +102,7 @@ async fn follow(context: &NodeContext, site: &Arc<Site>) {
     };
     let (rows, own, campaign) = (context.cluster.rows(), Arc::clone(site), name.clone());
     let after = round.after.clone();
-    let looking = tokio::task::spawn_blocking(move || {
+    let looking = task::spawn_blocking(move || {
         let look = CampaignScan::new(&own, &campaign, now)?;
         let most = ScanLimits {
             customers: limits::CUSTOMERS_LOOKED_AT,

@@ -16,6 +16,7 @@ use nix::fcntl::{FallocateFlags, fallocate};
 use nix::sys::statvfs::statvfs;
 use parking_lot::Mutex;
 use strowger_core::cluster::host::DiskStatus;
+use strowger_supervisor::task;
 
 use crate::fault::code;
 
@@ -215,7 +216,7 @@ pub async fn wait_until_writable(folder: &Path) {
     let mut looked = 0;
     loop {
         let path = folder.to_owned();
-        let found = tokio::task::spawn_blocking(move || check_writable(&path)).await;
+        let found = task::spawn_blocking(move || check_writable(&path)).await;
         let Ok(Err(why)) = found else {
             if looked > 0 {
                 tracing::info!("disk is writable again");

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use strowger_core::recording::archive::ArchiveObject;
+use strowger_supervisor::task;
 
 pub use self::s3::S3;
 use crate::durable;
@@ -144,7 +145,7 @@ impl Archive {
         work: impl FnOnce(&Backend, &str) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let (archive, name) = (Arc::clone(self), name.to_owned());
-        tokio::task::spawn_blocking(move || work(&archive.backend, &name)).await?
+        task::spawn_blocking(move || work(&archive.backend, &name)).await?
     }
 
     /// Stores an object durably.

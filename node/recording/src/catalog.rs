@@ -16,6 +16,7 @@ use strowger_core::state::decode_row;
 use strowger_media::OpusReader;
 use strowger_platform::object_store::Archive;
 use strowger_platform::secrets::{AudioKey, Vault};
+use strowger_supervisor::task;
 
 use super::layout::Layout;
 use crate::limits;
@@ -89,8 +90,7 @@ impl Catalog {
         };
         match content {
             Ok(content) => {
-                let reader =
-                    tokio::task::spawn_blocking(move || OpusReader::new(&content)).await??;
+                let reader = task::spawn_blocking(move || OpusReader::new(&content)).await??;
                 Ok(Layout {
                     archived: Some(Arc::new(reader)),
                     ..Layout::from_archive(object)

@@ -15,6 +15,7 @@ use strowger_core::ports::NodeNumber;
 use strowger_core::recording::archive::ArchiveObject;
 use strowger_media::{OpusReader, RecordingChunk};
 use strowger_platform::peer::{BlobChunk, PeerRequest, send_request};
+use strowger_supervisor::task;
 
 use super::catalog::{self, Catalog};
 use crate::chunk::{self, ChunkHeader, ChunkIndex};
@@ -169,7 +170,7 @@ impl Layout {
             usize::try_from(part.begins).ok()?,
             usize::try_from(part.samples).ok()?,
         );
-        tokio::task::spawn_blocking(move || reader.decode(first, count))
+        task::spawn_blocking(move || reader.decode(first, count))
             .await
             .ok()?
     }
@@ -410,7 +411,7 @@ impl LayoutChunk {
         for node in fetched.damaged {
             // It can be repaired: the passage is here.
             let catalog = catalog.clone();
-            tokio::spawn(async move { catalog.report_damage(id, node).await });
+            task::spawn(async move { catalog.report_damage(id, node).await });
         }
         chunk::open(&catalog.key(id)?, id, &passage)
     }

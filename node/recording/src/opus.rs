@@ -7,6 +7,7 @@ use std::io;
 use axum::body::Bytes;
 use strowger_core::ids::RecordingId;
 use strowger_media::{OpusWriter, RecordingChunk};
+use strowger_supervisor::task;
 use tokio::sync::mpsc;
 
 use super::catalog::Catalog;
@@ -94,7 +95,7 @@ async fn encode(
                 .map(|byte| RecordingChunk::decode_sample(*byte)),
         );
         // This takes milliseconds, too long for a thread that serves others as well.
-        let encoding = tokio::task::spawn_blocking(move || {
+        let encoding = task::spawn_blocking(move || {
             let bytes = file.write(&samples);
             (file, bytes)
         });

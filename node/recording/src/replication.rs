@@ -26,6 +26,7 @@ use strowger_core::time::TimeMs;
 use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::fault::code;
 use strowger_supervisor::Inbox;
+use strowger_supervisor::task;
 
 use super::catalog::{self, Catalog};
 use super::layout::{FetchedChunk, Layout, LayoutChunk};
@@ -218,7 +219,7 @@ impl Copier {
         let began = Instant::now();
         let is_walk = matches!(look, ReplicaScan::After(_));
         let own = Arc::clone(self);
-        let seen = tokio::task::spawn_blocking(move || own.see(look)).await;
+        let seen = task::spawn_blocking(move || own.see(look)).await;
         let Ok(seen) = seen else {
             return tokio::time::sleep(limits::RECORDINGS_LOOKED).await;
         };
@@ -486,7 +487,7 @@ impl Copier {
         work: impl FnOnce(&Recordings) -> T + Send + 'static,
     ) -> Option<T> {
         let recordings = Arc::clone(&self.recordings);
-        let work = tokio::task::spawn_blocking(move || work(&recordings));
+        let work = task::spawn_blocking(move || work(&recordings));
         work.await.ok()
     }
 

@@ -26,6 +26,7 @@ use strowger_platform::disk::DiskWatch;
 use strowger_platform::fault::code;
 use strowger_platform::peer::{BlobsPresent, PeerRequest, ReplicatedChunk, send_request};
 use strowger_supervisor::Inbox;
+use strowger_supervisor::task;
 use tokio::sync::mpsc;
 
 use super::catalog::{self, Catalog, KeyState};
@@ -361,7 +362,7 @@ impl Keeper {
                     let left = passages.filter_map(|one| own.record(one, &copies));
                     left.collect()
                 };
-                let left = tokio::task::spawn_blocking(record).await;
+                let left = task::spawn_blocking(record).await;
                 waiting = left.unwrap_or_default();
                 if !waiting.is_empty() {
                     tokio::time::sleep(limits::RECORDING_KEY_LOOK).await;
@@ -480,7 +481,7 @@ impl Keeper {
                 self.tell_stopped(false);
             }
             let (own, woken) = (Arc::clone(&self), wakes.take());
-            let swept = tokio::task::spawn_blocking(move || own.sweep_now(&woken));
+            let swept = task::spawn_blocking(move || own.sweep_now(&woken));
             match swept.await {
                 Ok(0) => {}
                 Ok(count) => tracing::info!(count, "deleted the audio of expired recordings"),

@@ -30,6 +30,7 @@ pub mod view;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::path::PathBuf;
+use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -59,6 +60,7 @@ use strowger_sip::ladder::TracedMessage;
 use strowger_speech::tts::TtsEngine;
 use strowger_statistics::mos::MosHistogram;
 use strowger_statistics::rolling::RollingStats;
+use strowger_supervisor::task;
 use tokio_util::sync::CancellationToken;
 
 use crate::pbx::provisioning::ProvisioningServer;
@@ -296,8 +298,19 @@ impl NodeContext {
         F: Future<Output = ()> + Send + 'static,
     {
         let context = Arc::clone(self);
-        let task = strowger_supervisor::run(name.to_owned(), move || start(Arc::clone(&context)));
-        tokio::spawn(self.stop.clone().run_until_cancelled_owned(task));
+        self.spawn_erased(
+            name,
+            Box::new(move || Box::pin(start(Arc::clone(&context)))),
+        );
+    }
+
+    fn spawn_erased(
+        &self,
+        name: &str,
+        start: Box<dyn Fn() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send>,
+    ) {
+        let task = strowger_supervisor::run(name.to_owned(), start);
+        task::spawn(self.stop.clone().run_until_cancelled_owned(task));
     }
 
     /// Sleeps until the replicated state meets a condition.

@@ -25,6 +25,7 @@ use strowger_sip::registrar::{
     supports_keepalive, with_bindings, with_flow_timer,
 };
 use strowger_sip::transport::{Flow, Protocol};
+use strowger_supervisor::task;
 
 use super::{Shared, legs};
 use crate::limits::{PHONE_EXPIRES_S, TCP_EXPIRES_S};
@@ -96,7 +97,7 @@ fn bounds(is_of_phone: bool, protocol: Protocol, registered: usize) -> ExpiryBou
 /// senders give up if a repetition is answered with another one.
 pub fn serve(shared: Arc<Shared>, incoming: IncomingRequest) {
     if auth::has_credentials(incoming.request()) {
-        tokio::spawn(async move {
+        task::spawn(async move {
             let response = match log_in(&shared, &incoming) {
                 Ok((tenant, sender)) => register(&shared, &incoming, tenant, sender).await,
                 Err(refusal) => refusal,

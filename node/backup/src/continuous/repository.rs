@@ -21,6 +21,7 @@ use serde::de::DeserializeOwned;
 use strowger_core::encoding::{decode, encode};
 use strowger_platform::object_store::{Backend, HIDDEN, LOCKED};
 use strowger_platform::secrets::SealKey;
+use strowger_supervisor::task;
 
 use super::head::{FORMAT, Head};
 use crate::limits;
@@ -85,7 +86,7 @@ impl Repository {
         work: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let own = self.clone();
-        tokio::task::spawn_blocking(move || work(&own)).await?
+        task::spawn_blocking(move || work(&own)).await?
     }
 
     fn at<T>(&self, name: &str, work: impl FnOnce(&str) -> io::Result<T>) -> io::Result<T> {

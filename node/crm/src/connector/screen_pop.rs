@@ -17,6 +17,7 @@ use strowger_core::site::Site;
 use strowger_core::state::command::{Command, CrmChange};
 use strowger_core::state::{SharedState, Wake};
 use strowger_lookup::Lookups;
+use strowger_supervisor::task;
 
 use super::mapping::map_customer;
 use crate::limits;
@@ -56,7 +57,7 @@ pub async fn run(cards: ScreenPopLookup, wakes: WakeHub) {
             },
         };
         for question in cards.wanted(&woken, &mut asked) {
-            tokio::spawn(cards.clone().ask(question));
+            task::spawn(cards.clone().ask(question));
         }
     }
 }

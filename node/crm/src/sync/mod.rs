@@ -25,6 +25,7 @@ use strowger_platform::failure::Backoff;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
+use strowger_supervisor::task;
 use tokio::time::MissedTickBehavior;
 
 use self::import::SyncAbort;
@@ -154,7 +155,7 @@ async fn copy(context: &Arc<NodeContext>, job: SyncJob) {
     let (tenant, name) = (job.tenant.clone(), job.name.clone());
     let own = Arc::clone(context);
     // It takes long, and most of it waits for files and hosts.
-    let copying = tokio::task::spawn_blocking(move || sources::sync_table(&own, &job));
+    let copying = task::spawn_blocking(move || sources::sync_table(&own, &job));
     let why = match copying.await {
         Ok(Ok(()) | Err(SyncAbort::Left)) => return,
         Ok(Err(SyncAbort::Failed(why))) => why,

@@ -4,6 +4,7 @@ use strowger_api::{Action, LegAction};
 use strowger_core::call::data::Variables;
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::Subscriber;
+use strowger_supervisor::task;
 
 use super::failure::{Failure, Response, reject_unsupported, required};
 use super::model::{Call, Connection, State, connection_id, consult_id};
@@ -101,7 +102,7 @@ impl Services {
         let site = self.context.site()?;
         let dialled = Subscriber::without_context(to.to_owned());
         let resolve = move || Directory::from_site(&site).resolve(&site, &dialled);
-        let number = tokio::task::spawn_blocking(resolve)
+        let number = task::spawn_blocking(resolve)
             .await
             .unwrap_or_else(|_| to.to_owned());
         if by.leg.is_some_and(|leg| {

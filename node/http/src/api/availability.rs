@@ -13,7 +13,7 @@ use strowger_service::cluster::availability::catch_read_error;
 use strowger_service::error::ApiError;
 use strowger_service::{NodeContext, commit};
 use tokio::sync::mpsc;
-use tokio::task::JoinHandle;
+use tokio::task::JoinError;
 use tokio_util::sync::CancellationToken;
 
 /// Answers 503 while this node is fenced or catching up, and if that begins during a read.
@@ -59,7 +59,10 @@ fn guarded(body: Body, guard: CancellationToken) -> Body {
 }
 
 /// A body of the parts that `producer` sends. It is aborted if the producer unwinds, as after a failed read.
-pub fn streamed(mut parts: mpsc::Receiver<io::Result<Bytes>>, producer: JoinHandle<()>) -> Body {
+pub fn streamed(
+    mut parts: mpsc::Receiver<io::Result<Bytes>>,
+    producer: impl Future<Output = Result<(), JoinError>> + Send + 'static,
+) -> Body {
     let failure = stream::once(producer)
         .filter_map(|ended| async move { ended.err().map(|why| Err(why.into())) });
     Body::from_stream(stream::poll_fn(move |task| parts.poll_recv(task)).chain(failure))

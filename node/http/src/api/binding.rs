@@ -1,8 +1,11 @@
 //! Binds handlers to their declarations in [`strowger_api::ops`]. A handler compiles only if it extracts the declared
 //! path parameters, queries and body, in this order, and returns the declared type or a raw `Response`.
 
+use std::pin::Pin;
+
 use axum::Json;
 use axum::extract::{ConnectInfo, Path, Query, Request};
+use axum::handler::Handler;
 use axum::http::{HeaderMap, Method, Uri};
 use axum::response::Response;
 use axum::routing::{MethodFilter, MethodRouter};
@@ -20,7 +23,7 @@ macro_rules! routes {
             vec![$({
                 routes!(@check $id $handler, $($unchecked)?);
                 let operation = strowger_api::ops::$id::OPERATION;
-                (operation, axum::routing::on(super::binding::method_filter(operation), $handler))
+                super::binding::route(operation, |request, state| axum::handler::Handler::call($handler, request, state))
             }),+]
         }
     };
@@ -30,11 +33,26 @@ macro_rules! routes {
     };
 }
 
-pub fn method_filter(operation: &Operation) -> MethodFilter {
+/// A handler with its extractors. They all have this one type, so axum's routing layers are instantiated only once.
+type ErasedHandler = fn(Request, ApiState) -> Pin<Box<dyn Future<Output = Response> + Send>>;
+
+#[derive(Clone)]
+struct Erased(ErasedHandler);
+
+impl Handler<Self, ApiState> for Erased {
+    type Future = Pin<Box<dyn Future<Output = Response> + Send>>;
+
+    fn call(self, request: Request, state: ApiState) -> Self::Future {
+        (self.0)(request, state)
+    }
+}
+
+pub fn route(operation: &'static Operation, handler: ErasedHandler) -> Route {
     let method = operation.method.parse::<Method>().ok();
-    method
+    let filter: MethodFilter = method
         .and_then(|method| method.try_into().ok())
-        .expect("operations declare standard methods")
+        .expect("operations declare standard methods");
+    (operation, axum::routing::on(filter, Erased(handler)))
 }
 
 pub const fn check<I, O, Args: Arguments>(

@@ -54,6 +54,7 @@ use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum;
 use strowger_service::operations::open_alarms as alarms;
+use strowger_supervisor::task;
 
 use self::router::router;
 use crate::limits;
@@ -79,7 +80,7 @@ pub async fn serve(
         let near = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), address.port());
         match listen::ApiListener::bind(near, None).await {
             Ok(near) => {
-                tokio::spawn(near.serve(router(Arc::clone(context)), context.stop.clone()));
+                task::spawn(near.serve(router(Arc::clone(context)), context.stop.clone()));
             }
             Err(why) => tracing::info!(%why, "REST API not listening on loopback"),
         }
@@ -115,7 +116,7 @@ pub async fn serve(
             life,
         )
     });
-    Ok(tokio::spawn(serving))
+    Ok(task::spawn(serving))
 }
 
 /// Checks the invariants of the committed state after a change, at most every second. If there are many calls and

@@ -19,6 +19,7 @@ use strowger_platform::fault::code;
 use strowger_service::commit::internal_error;
 use strowger_service::error::ApiError;
 use strowger_service::reader::ApiState;
+use strowger_supervisor::task;
 
 use self::shape::Shape;
 use crate::limits;
@@ -52,7 +53,7 @@ async fn check(inputs: Arc<Inputs>, request: Request, next: Next) -> Result<Resp
     let (uri, is_large) = (request.uri().clone(), body.len() > limits::BODY_BYTES_MAX);
     let find = move || inputs.unknown(&uri, &body);
     let unknown = match is_large {
-        true => tokio::task::spawn_blocking(find)
+        true => task::spawn_blocking(find)
             .await
             .map_err(|error| internal_error(&error))?,
         false => find(),

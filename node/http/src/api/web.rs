@@ -11,6 +11,7 @@ use strowger_platform::certificate::Certificate;
 use strowger_platform::fault::code;
 use strowger_platform::limits::{CERTIFICATE_ENDS_MS, CERTIFICATE_LOOK};
 use strowger_service::NodeContext;
+use strowger_supervisor::task;
 use tokio_util::sync::DropGuard;
 
 use super::listen::{ApiListener, ConnectionBudget};
@@ -82,9 +83,7 @@ pub(super) async fn run(context: Arc<NodeContext>, budget: ConnectionBudget) {
             match ApiListener::bind_floating(*address, Arc::clone(&resolver), budget.clone()) {
                 Ok(listening) => {
                     let stop = context.stop.child_token();
-                    tokio::spawn(
-                        listening.serve(super::router(Arc::clone(&context)), stop.clone()),
-                    );
+                    task::spawn(listening.serve(super::router(Arc::clone(&context)), stop.clone()));
                     listeners.insert(*address, stop.drop_guard());
                 }
                 Err(why) => failure = Some(format!("cannot serve HTTPS on {address}: {why}")),

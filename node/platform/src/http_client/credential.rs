@@ -8,6 +8,7 @@ use strowger_core::ids::{Extension, LookUpName, TenantId};
 use strowger_core::site::{CredentialSpec, Site};
 use strowger_core::state::SharedState;
 use strowger_core::state::command::Command;
+use strowger_supervisor::task;
 use ureq::http::Response;
 use url::Url;
 
@@ -143,7 +144,7 @@ impl Credential {
     fn commit(&self, row: &Extension, tokens: &Tokens) {
         let (done, committed) = mpsc::channel();
         let replication = self.clone().replicate(row.clone(), tokens.clone());
-        tokio::spawn(async move {
+        task::spawn(async move {
             replication.await;
             let _ = done.send(());
         });

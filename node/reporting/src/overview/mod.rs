@@ -36,6 +36,7 @@ use strowger_statistics::shares::ClientFilter;
 use strowger_statistics::{
     IntervalSelection, StatsGrouping, StatsInterval, format_time, period_bounds,
 };
+use strowger_supervisor::task;
 use tokio::sync::Semaphore;
 
 use crate::format::{translator, url};
@@ -76,7 +77,7 @@ pub struct Request {
 pub async fn build(context: &Arc<NodeContext>, request: Request) -> Result<Document, String> {
     let permit = RUNNING.acquire().await.map_err(|why| why.to_string())?;
     let context = Arc::clone(context);
-    let building = tokio::task::spawn_blocking(move || {
+    let building = task::spawn_blocking(move || {
         let _permit = permit;
         at_low_priority(|| Report::new(&context, request)?.document())
     });

@@ -22,6 +22,7 @@ use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
 use strowger_service::security::access_scope::AccessScope;
 use strowger_service::{NodeContext, view};
 use strowger_statistics::{IntervalSelection, StatsGrouping, StatsInterval};
+use strowger_supervisor::task;
 
 pub use self::queue::run;
 use crate::limits;
@@ -158,7 +159,7 @@ pub async fn export_with(
     if !context.gauges.has_disk_space() {
         return Err("the disk is full".to_owned());
     }
-    let making = tokio::task::spawn_blocking(move || {
+    let making = task::spawn_blocking(move || {
         let folder = report_dir(&context);
         std::fs::create_dir_all(&folder).map_err(|why| why.to_string())?;
         let made = TempReport(folder.join(format!("{UNFINISHED}{:016x}", rand::random::<u64>())));

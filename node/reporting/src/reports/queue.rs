@@ -24,6 +24,7 @@ use strowger_platform::config::MailConfig;
 use strowger_platform::masking::Mask;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
+use strowger_supervisor::task;
 
 use super::{Due, Ready, clear, content_type, export_table, html, place, saved, statement};
 use crate::limits;
@@ -164,7 +165,7 @@ impl ReportQueue {
                 report_dir(&self.context).join(folder),
                 format!("{} ", due.name),
             );
-            let placing = tokio::task::spawn_blocking(move || {
+            let placing = task::spawn_blocking(move || {
                 files
                     .iter()
                     .try_for_each(|file| place(file.made.path(), &folder, &file.name, &prefix))

@@ -19,6 +19,7 @@ use strowger_platform::runtime::at_low_priority;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
 use strowger_service::statistics::sql::{QueryKind, viewer};
+use strowger_supervisor::task;
 
 use super::{Due, Ready, content_type, export_with};
 use crate::format::translator;
@@ -66,7 +67,7 @@ pub(super) async fn render_file(
         hide_customer_ids(&mut result);
         let (folder, file) = (report_dir(context).join(folder), due.file());
         let (analytics, sql) = (Arc::clone(&context.analytics), spec.sql.clone());
-        let marking = tokio::task::spawn_blocking(move || -> Result<QueryResult, String> {
+        let marking = task::spawn_blocking(move || -> Result<QueryResult, String> {
             let (sql, rows) = (sql.as_str(), result.rows.as_slice());
             let traced = analytics
                 .read_complete()

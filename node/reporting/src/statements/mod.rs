@@ -35,6 +35,7 @@ use strowger_service::NodeContext;
 use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
 use strowger_service::clients::billing::{BillingMonth, StatementCalls};
 use strowger_statistics::billing::ChannelBilling;
+use strowger_supervisor::task;
 use tokio::sync::Semaphore;
 
 use crate::{limits, reports};
@@ -147,7 +148,7 @@ pub async fn generate(
 ) -> Result<GeneratedStatement, String> {
     let permit = MAKING.acquire().await.map_err(|why| why.to_string())?;
     let context = Arc::clone(context);
-    let making = tokio::task::spawn_blocking(move || {
+    let making = task::spawn_blocking(move || {
         let made = make_now(&context, month);
         drop(permit);
         made

@@ -7,6 +7,7 @@ use strowger_core::time::TimeMs;
 use strowger_platform::alarms::Severity;
 use strowger_platform::bootstrap;
 use strowger_platform::fault::code;
+use strowger_supervisor::task;
 
 use crate::NodeContext;
 
@@ -37,7 +38,7 @@ pub async fn run(context: Arc<NodeContext>) {
             && let Some(data) = context.gauges.data_dir()
         {
             let write = move || bootstrap::write_authority(&data, &identity);
-            match tokio::task::spawn_blocking(write).await {
+            match task::spawn_blocking(write).await {
                 Ok(Ok(())) => written = Some(generation),
                 Ok(Err(error)) => tracing::warn!(%error, "cannot write ca.pem"),
                 Err(error) => tracing::warn!(%error, "cannot write ca.pem"),

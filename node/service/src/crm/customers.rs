@@ -20,6 +20,7 @@ use strowger_core::state::command::{Command, CrmChange, Reply};
 use strowger_dialplan::{numbering, phone};
 use strowger_platform::fault::code;
 use strowger_platform::toml_reader::nearest;
+use strowger_supervisor::task;
 
 use super::fields;
 use crate::commit::{WORDS_MAX, commit};
@@ -44,7 +45,7 @@ pub async fn read_blocking<T: Send + 'static>(
     read: impl FnOnce(&dyn RowsRead) -> T + Send + 'static,
 ) -> Result<T, ApiError> {
     let rows = context.cluster.rows();
-    let reading = tokio::task::spawn_blocking(move || read(&*rows));
+    let reading = task::spawn_blocking(move || read(&*rows));
     reading.await.map_err(|error| {
         let what = error.to_string();
         if let Ok(panic) = error.try_into_panic() {

@@ -17,6 +17,7 @@ use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
 use strowger_platform::alarms::Severity;
 use strowger_platform::fault::{code, remedy};
+use strowger_supervisor::task;
 
 use super::alarm_events;
 use crate::commit::wait_applied;
@@ -330,7 +331,7 @@ pub async fn watch_unstarted_nodes(context: Arc<NodeContext>) {
             _ = every.tick() => {}
         }
         let cluster = context.cluster.clone();
-        let reading = tokio::task::spawn_blocking(move || cluster.pending_joins());
+        let reading = task::spawn_blocking(move || cluster.pending_joins());
         if let Ok(awaited) = reading.await {
             context.newcomers.note(&awaited, context.now());
         }

@@ -12,6 +12,7 @@ use strowger_recording::catalog::Catalog;
 use strowger_recording::layout::{Layout, RATE};
 use strowger_recording::opus;
 use strowger_recording::wav::Wav;
+use strowger_supervisor::task;
 use tokio::sync::mpsc;
 
 use super::Reader;
@@ -92,7 +93,7 @@ impl Reader {
     /// Streams audio as Ogg Opus.
     pub fn opus(&self, id: RecordingId, audio: Wav) -> Result<axum::body::Body, ApiError> {
         let (sender, mut parts) = mpsc::channel(4);
-        tokio::spawn(opus::send(self.catalog(id)?, id, audio.layout, sender));
+        task::spawn(opus::send(self.catalog(id)?, id, audio.layout, sender));
         let parts = futures_util::stream::poll_fn(move |task| parts.poll_recv(task));
         Ok(axum::body::Body::from_stream(parts))
     }

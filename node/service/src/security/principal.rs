@@ -20,6 +20,7 @@ use strowger_core::state::command::{AuthoredCommand, Command};
 use strowger_platform::fault::code;
 use strowger_platform::masking::Mask;
 use strowger_platform::secrets::verify_secret;
+use strowger_supervisor::task;
 
 use super::access_scope::{AccessScope, ScopedResource};
 use super::permissions::{self, Permissions};
@@ -149,7 +150,7 @@ pub fn spawn_with_principal<T: Send + 'static>(
         (present.bearer.clone(), deed)
     });
     let work = idempotency::inherit(Box::pin(work));
-    tokio::spawn(async move {
+    task::spawn(async move {
         match present {
             Ok((bearer, deed)) => with_principal(bearer, deed, work).await,
             // Outside a request there is no author.

@@ -12,6 +12,7 @@ use strowger_core::state::State;
 use strowger_core::time::TimeMs;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::masking::Mask;
+use strowger_supervisor::task;
 use tokio::sync::Semaphore;
 
 use crate::NodeContext;
@@ -109,7 +110,7 @@ impl NodeContext {
         };
         let (analytics, cancel) = (Arc::clone(&self.analytics), self.stop.child_token());
         let _on_drop = cancel.clone().drop_guard();
-        let running = tokio::task::spawn_blocking(move || -> Result<QueryResult, ApiError> {
+        let running = task::spawn_blocking(move || -> Result<QueryResult, ApiError> {
             let _slot = slot;
             let wait = if analytics.progress().pending.is_empty() {
                 limits::CATCH_UP

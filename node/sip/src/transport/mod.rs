@@ -39,6 +39,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
+use strowger_supervisor::task;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
@@ -264,7 +265,7 @@ impl Transport {
             tcp_address = Some(address);
             self.tcp.add_local(address);
             served.listeners.push(Arc::clone(&listener));
-            served.tasks.push(tokio::spawn(tcp::accept(
+            served.tasks.push(task::spawn(tcp::accept(
                 Arc::clone(self),
                 Arc::clone(receiver),
                 listener,
@@ -303,7 +304,7 @@ impl Transport {
                 self.tcp.add_local(bound);
                 served.listeners.push(Arc::clone(&listener));
                 let accepting = tcp::accept(own, receiver, listener, (protocol, bound));
-                (Some(bound), tokio::spawn(accepting))
+                (Some(bound), task::spawn(accepting))
             }
             Err(why) => {
                 tracing::debug!(%why, "retrying port bind");
@@ -311,7 +312,7 @@ impl Transport {
                 // We may connect from there, though nobody can connect to it.
                 self.tcp.add_local(address);
                 let waiting = tcp::accept_when_free(own, receiver, (protocol, address));
-                (None, tokio::spawn(waiting))
+                (None, task::spawn(waiting))
             }
         };
         served.tasks.push(task);

@@ -21,6 +21,7 @@ use socket2::{Domain, SockRef, Socket, TcpKeepalive, Type};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use strowger_supervisor::task;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{mpsc, watch};
@@ -224,7 +225,7 @@ async fn accept_loop(
             stream,
             queue,
         );
-        let task = tokio::spawn(task);
+        let task = task::spawn(task);
         if let Some(connection) = table.by_id.get_mut(&id) {
             connection.task = Some(task);
         }
@@ -314,7 +315,7 @@ pub(super) fn send(
                 return SendStatus::Dropped;
             };
             let task = connect(Arc::clone(transport), Arc::clone(receiver), flow, queue);
-            let task = tokio::spawn(task);
+            let task = task::spawn(task);
             if let Some(connection) = table.by_id.get_mut(&id) {
                 connection.task = Some(task);
             }
@@ -388,7 +389,7 @@ pub(super) async fn ensure_connected(
         return false;
     };
     let (own, receiver) = (Arc::clone(transport), Arc::clone(receiver));
-    let task = tokio::spawn(serve(own, receiver, flow, stream.into_split(), queue));
+    let task = task::spawn(serve(own, receiver, flow, stream.into_split(), queue));
     if let Some(connection) = table.by_id.get_mut(&id) {
         connection.task = Some(task);
     }

@@ -24,6 +24,7 @@ use strowger_media::{Clip, ClipError};
 use strowger_platform::config::USUAL_PROGRAM;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::peer::{BlobsPresent, PeerRequest, TtsCacheEntry, send_request};
+use strowger_supervisor::task;
 use tokio::sync::Semaphore;
 
 use self::program::TtsCommand;
@@ -254,7 +255,7 @@ impl TtsEngine {
             let _place = self.places.acquire().await;
             let wav = self.program.run(utterance).await?;
             let text = utterance.text.clone();
-            let made = tokio::task::spawn_blocking(move || sound::decode_clip(wav, &text));
+            let made = task::spawn_blocking(move || sound::decode_clip(wav, &text));
             made.await.unwrap_or(Err(TtsError::Silence))
         };
         let made = tokio::time::timeout(limit, speaking).await;
@@ -277,7 +278,7 @@ impl TtsEngine {
         }
         let clip = self.synthesize(utterance, limit).await?;
         let (own, sound) = (Arc::clone(self), Arc::clone(&clip));
-        tokio::spawn(async move { own.spread(speech, &sound).await });
+        task::spawn(async move { own.spread(speech, &sound).await });
         Ok(clip)
     }
 
@@ -297,7 +298,7 @@ impl TtsEngine {
 
     /// Keeps what another node has spoken. False if that is no sound.
     pub async fn cache_from_peer(&self, spoken: TtsCacheEntry) -> bool {
-        let read = tokio::task::spawn_blocking(move || Clip::from_wav(&spoken.sound));
+        let read = task::spawn_blocking(move || Clip::from_wav(&spoken.sound));
         let Ok(Ok(clip)) = read.await else {
             return false;
         };

@@ -10,6 +10,7 @@ use strowger_core::ids::{BlobId, LegId};
 use strowger_core::ivr::speech::{Announcement, DtmfDigit, Language};
 use strowger_media::{Clip, Event, EventReceiver, LegKey, PlayToken, Repeat, ToneZone};
 use strowger_speech::prompt_pack::Phrase;
+use strowger_supervisor::task;
 use tracing::{debug, warn};
 
 use super::{failure_tone, quality, rtp_timeout};
@@ -91,7 +92,7 @@ pub async fn run(shared: Arc<Shared>) {
             continue;
         }
         let sounds = Arc::clone(&shared.sounds);
-        let read = tokio::task::spawn_blocking(move || {
+        let read = task::spawn_blocking(move || {
             let clips = missing.into_iter().map(|id| (id, sounds.clip(id)));
             clips.collect::<HashMap<BlobId, Option<Arc<Clip>>>>()
         });

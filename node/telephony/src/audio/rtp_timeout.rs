@@ -36,6 +36,7 @@ use strowger_core::ids::LegId;
 use strowger_media::MediaError;
 use strowger_sip::endpoint::Endpoint;
 use strowger_sip::leg::Leg;
+use strowger_supervisor::task;
 use tracing::info;
 
 use super::playback::leg_key;
@@ -409,7 +410,7 @@ pub async fn run(shared: Arc<Shared>) {
         }
         let own = Arc::clone(&shared);
         // The engine is asked about each leg, and each answer takes a round of its workers.
-        let Ok(due) = tokio::task::spawn_blocking(move || look(&own)).await else {
+        let Ok(due) = task::spawn_blocking(move || look(&own)).await else {
             continue;
         };
         for (leg, due) in due {

@@ -18,6 +18,7 @@ use strowger_core::ids::NodeId;
 use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::config::routing::HookConfig;
 use strowger_platform::fault::{code, printable};
+use strowger_supervisor::task;
 use tokio::io::AsyncReadExt;
 use tokio::process::{Child, Command};
 use tokio::sync::watch;
@@ -122,7 +123,7 @@ impl AddressHook {
             workers.desired.insert(address, sender);
             workers
                 .tasks
-                .push(tokio::spawn(worker.run(desired, owner.clone())));
+                .push(task::spawn(worker.run(desired, owner.clone())));
         }
         for (address, sender) in &workers.desired {
             let tenure = held.get(address).copied();

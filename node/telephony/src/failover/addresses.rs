@@ -27,6 +27,7 @@ use strowger_platform::systemd::{self, WatchdogCheck};
 use strowger_sip::endpoint::Endpoint;
 use strowger_sip::sdp;
 use strowger_sip::transport::{BindError, VacatedListeners};
+use strowger_supervisor::task;
 use tracing::{debug, info, warn};
 
 use super::address_hook::Tenure;
@@ -166,7 +167,7 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
         if notes.kept.insert(*address) {
             // In parallel: binding must not wait for this.
             let (shared, address) = (Arc::clone(shared), *address);
-            tokio::task::spawn_blocking(move || keep_ports(&shared, address));
+            task::spawn_blocking(move || keep_ports(&shared, address));
         }
         match take(shared, row).await {
             Ok(()) => {
@@ -213,7 +214,7 @@ fn publish(shared: &Arc<Shared>, notes: &mut Notes, row: &AddressRow) {
     let med = host_routes::metric(serial);
     notes.published.insert(address, Tenure { epoch, med });
     let shared = Arc::clone(shared);
-    tokio::spawn(async move {
+    task::spawn(async move {
         // Before the address is announced, phones would connect to its last machine, and be refused.
         legs::wait_resumed(Arc::clone(&shared), address, epoch).await;
         shared.host_routes.announce(address, serial).await;
@@ -279,7 +280,7 @@ async fn release(shared: &Shared, endpoint: &Endpoint, address: IpAddr) {
     }
     shared.interfaces.remove_address(address).await;
     if let Some(vacated) = vacated.filter(VacatedListeners::had_connections) {
-        tokio::spawn(async move {
+        task::spawn(async move {
             tokio::time::sleep(CONNECT_AGAIN).await;
             drop(vacated);
         });
@@ -340,7 +341,7 @@ async fn take(shared: &Arc<Shared>, row: &AddressRow) -> Result<(), Trouble> {
     match bind() {
         Ok(_) if moves => {
             let interfaces = Arc::clone(&shared.interfaces);
-            tokio::spawn(async move { interfaces.adopt(address).await });
+            task::spawn(async move { interfaces.adopt(address).await });
             Ok(())
         }
         Ok(_) => Ok(()),

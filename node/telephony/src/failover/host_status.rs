@@ -14,6 +14,7 @@ use strowger_platform::backup_status;
 use strowger_platform::disk::STORE_NEEDS;
 use strowger_platform::erasure_marks::AWAITS_POSTGRES;
 use strowger_platform::fault::code;
+use strowger_supervisor::task;
 use tokio::time::Instant;
 use tracing::debug;
 
@@ -76,9 +77,8 @@ pub async fn run(shared: Arc<Shared>, zone: Option<String>) {
         let disk = Arc::clone(&shared.disk);
         // Read before the flag file, which is created before the wipe.
         let wiped = shared.cluster.wiped_index();
-        let looking = tokio::task::spawn_blocking(move || {
-            (disk.check(), disk.dir().join(AWAITS_POSTGRES).exists())
-        });
+        let looking =
+            task::spawn_blocking(move || (disk.check(), disk.dir().join(AWAITS_POSTGRES).exists()));
         let (looked, awaits_postgres) = looking.await.unwrap_or((DiskStatus::default(), true));
         tell(&shared, looked);
         if rest_read.is_none_or(|at| at.elapsed() >= REST_LOOK) {
@@ -86,7 +86,7 @@ pub async fn run(shared: Arc<Shared>, zone: Option<String>) {
             networks = strowger_platform::networks::networks();
             networks.truncate(strowger_core::limits::NETWORKS_PER_NODE);
             let disk = Arc::clone(&shared.disk);
-            let noted = tokio::task::spawn_blocking(move || backup_status::read(disk.dir()));
+            let noted = task::spawn_blocking(move || backup_status::read(disk.dir()));
             backups = noted.await.unwrap_or_default().truncated();
         }
         let survivor = shared

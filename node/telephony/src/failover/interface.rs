@@ -37,6 +37,7 @@ use socket2::{Domain, Protocol, Socket, Type};
 use strowger_core::cluster::host::AddressBarReason;
 use strowger_platform::descriptors::move_to_low_fd;
 use strowger_platform::networks::network_of;
+use strowger_supervisor::task;
 use tokio::sync::mpsc;
 use tracing::{debug, info, warn};
 
@@ -221,7 +222,7 @@ impl Interfaces {
             info!(%address, interface = nic.index, "service address added to interface");
         }
         let interfaces = Arc::clone(self);
-        tokio::spawn(async move {
+        task::spawn(async move {
             is_ready.await;
             interfaces.announce(address).await;
         });

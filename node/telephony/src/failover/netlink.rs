@@ -2,6 +2,7 @@
 
 use parking_lot::Mutex;
 use rtnetlink::Handle;
+use strowger_supervisor::task;
 use tokio::task::JoinHandle;
 use tracing::warn;
 
@@ -23,7 +24,7 @@ impl Netlink {
         }
         let (connection, handle, _) =
             rtnetlink::new_connection().map_err(|error| AddAddressError::of("netlink", &error))?;
-        *current = Some((handle.clone(), tokio::spawn(connection)));
+        *current = Some((handle.clone(), task::spawn(connection)));
         Ok(handle)
     }
 }

@@ -19,6 +19,7 @@ use strowger_sip::message::{HeaderName, NameAddr, ReasonValue, Uri};
 use strowger_sip::token::LegToken;
 use strowger_sip::transport::Flow;
 use strowger_supervisor::Inbox;
+use strowger_supervisor::task;
 use tokio::sync::mpsc;
 use tracing::{debug, info};
 
@@ -121,7 +122,7 @@ fn tell(shared: &Arc<Shared>, row: OrphanedLegRow, address: IpAddr) {
             let sent_by = dialog.flow.local;
             dialog.flow = legs.flow_after_move(dialog.flow, row.address, address);
             let shared = Arc::clone(shared);
-            tokio::spawn(async move {
+            task::spawn(async move {
                 let Some(endpoint) = shared.endpoint() else {
                     return;
                 };

@@ -17,6 +17,7 @@ use strowger_core::ids::{LegId, NodeId};
 use strowger_sip::endpoint::Endpoint;
 use strowger_sip::token::LegToken;
 use strowger_sip::transport::{Flow, Protocol};
+use strowger_supervisor::task;
 use tracing::debug;
 
 use crate::Shared;
@@ -92,7 +93,7 @@ pub fn forward_to_owner(shared: &Arc<Shared>, token: LegToken, raw: &[u8], flow:
         // The leg is being resumed here, or this node has not applied its call yet.
         Some(_) | None => {}
     }
-    tokio::spawn(wait_for_leg(Arc::clone(shared), token, (flow, raw), true));
+    task::spawn(wait_for_leg(Arc::clone(shared), token, (flow, raw), true));
     true
 }
 
@@ -252,11 +253,11 @@ pub fn handle_peer_message(shared: &Arc<Shared>, body: &[u8]) -> bool {
     match encoding::decode(body) {
         // A leg that has moved here may not be resumed yet.
         Ok(PeerRelayMessage::TakeIn { token, flow, raw }) if endpoint.leg(token).is_none() => {
-            tokio::spawn(wait_for_leg(Arc::clone(shared), token, (flow, raw), false));
+            task::spawn(wait_for_leg(Arc::clone(shared), token, (flow, raw), false));
         }
         Ok(PeerRelayMessage::TakeIn { flow, raw, .. }) => endpoint.inject(&raw, flow),
         Ok(PeerRelayMessage::Admit { flow, raw }) => {
-            tokio::spawn(admit_when_held(
+            task::spawn(admit_when_held(
                 Arc::clone(shared),
                 endpoint.clone(),
                 flow,

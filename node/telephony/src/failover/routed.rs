@@ -14,6 +14,7 @@ use strowger_core::cluster::address::AddressRow;
 use strowger_core::cluster::host::AddressBarReason;
 use strowger_platform::config::routing::RoutingConfig;
 use strowger_platform::fault::code;
+use strowger_supervisor::task;
 
 use super::address_hook::HookOwner;
 use super::bgp_sessions::{BGP_PORT, BgpSessions};
@@ -37,7 +38,7 @@ impl HookOwner for Weak<Shared> {
     fn on_acquired(&self, address: IpAddr) {
         // Only now do the phones' replies reach this machine.
         if let Some(shared) = self.upgrade() {
-            tokio::spawn(stale_connections::reset_connections(shared, address));
+            task::spawn(stale_connections::reset_connections(shared, address));
         }
     }
 }

@@ -7,6 +7,7 @@ use strowger_actors::wake::WakeHub;
 use strowger_fax::{FaxError, Program};
 use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
+use strowger_supervisor::task;
 
 use crate::Shared;
 
@@ -24,7 +25,7 @@ pub(crate) async fn run(shared: Arc<Shared>, wakes: WakeHub) {
             .values()
             .any(|row| !row.site.faxes.is_empty());
         if has_lines
-            && let Ok(Err(error)) = tokio::task::spawn_blocking(|| Program::current().probe()).await
+            && let Ok(Err(error)) = task::spawn_blocking(|| Program::current().probe()).await
         {
             let severity = if error == FaxError::NoGhostscript {
                 Severity::Warning

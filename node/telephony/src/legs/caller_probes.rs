@@ -21,6 +21,7 @@ use strowger_core::ids::LegId;
 use strowger_sip::dialog::Dialog;
 use strowger_sip::endpoint::Endpoint;
 use strowger_sip::leg::Leg;
+use strowger_supervisor::task;
 use tracing::info;
 
 use super::super::Shared;
@@ -105,7 +106,7 @@ pub async fn watch_callers(shared: Arc<Shared>) {
         ringing.retain(|(leg, _)| due.contains(leg));
         for (leg, sip) in ringing {
             if let Some(dialog) = sip.dialog() {
-                tokio::spawn(ask(Arc::clone(&shared), leg, dialog));
+                task::spawn(ask(Arc::clone(&shared), leg, dialog));
             }
         }
         let answered = shared.legs.callers(ReturnRoutability::Answered);
@@ -171,7 +172,7 @@ fn hears_answers(shared: &Shared, dialog: &Dialog) -> bool {
 /// True if no audio has come on a leg. The engine is asked on a thread that may block.
 async fn is_unheard(shared: &Arc<Shared>, leg: LegId) -> bool {
     let own = Arc::clone(shared);
-    let stats = tokio::task::spawn_blocking(move || own.engine.stats(leg_key(leg)));
+    let stats = task::spawn_blocking(move || own.engine.stats(leg_key(leg)));
     // An engine that is busy says nothing: the leg is judged with the next look.
     let stats = stats.await.ok().and_then(Result::ok);
     stats.is_some_and(|stats| stats.packets_received == 0)

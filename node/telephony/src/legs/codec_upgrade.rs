@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use strowger_core::call::Codec;
 use strowger_core::ids::LegId;
+use strowger_supervisor::task;
 
 use super::LegEntry;
 use super::fax::{self, FaxOfferReason};
@@ -44,7 +45,7 @@ pub(super) fn on_bridged(shared: &Arc<Shared>, leg: LegId) {
             .with_entry(caller, |entry| std::mem::take(&mut entry.may_upgrade))
             == Some(true)
         {
-            tokio::spawn(upgrade(Arc::clone(shared), caller));
+            task::spawn(upgrade(Arc::clone(shared), caller));
         }
     }
 }

@@ -9,6 +9,7 @@ use strowger_core::call::{DesiredLegState, LegRole};
 use strowger_core::ids::LegId;
 use strowger_core::pbx::rules::forward::is_forwarded_by;
 use strowger_sip::leg::Leg;
+use strowger_supervisor::task;
 
 use super::super::Shared;
 use super::log_leg_error;
@@ -33,7 +34,7 @@ pub(super) fn on_redirected(shared: &Arc<Shared>, leg: LegId) {
 fn give_up_silent(shared: &Arc<Shared>, leg: LegId, pause: Duration) {
     for (other, sip, began) in others(shared, leg) {
         let shared = Arc::clone(shared);
-        tokio::spawn(async move {
+        task::spawn(async move {
             let rest = HEARD_WITHIN.saturating_sub(began.elapsed());
             tokio::time::sleep(rest.max(pause)).await;
             // Without its lease this node sends nothing, so that the silence proves nothing.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use strowger_cluster::beat;
 use strowger_core::call::{Cause, LegRole};
 use strowger_core::ids::LegId;
+use strowger_supervisor::task;
 
 use super::{NodeLegs, ended, report_event};
 use crate::signalling::late_notice;
@@ -46,7 +47,7 @@ impl NodeLegs {
         } else {
             (ENDING, Cause::NORMAL)
         };
-        tokio::spawn(async move {
+        task::spawn(async move {
             tokio::time::sleep_until(beat::aligned_deadline(patience)).await;
             if let Some(left) = late_notice::time_left(&shared, leg) {
                 tokio::time::sleep(left + patience).await;

@@ -23,6 +23,7 @@ use strowger_core::call::{CallRow, ObservedLegState};
 use strowger_core::ids::{CallId, LegId};
 use strowger_core::recording::RecordedLegs;
 use strowger_core::time::TimeMs;
+use strowger_supervisor::task;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::info;
@@ -331,7 +332,7 @@ async fn connect_all(shared: Arc<Shared>, mut calls: Vec<CallId>, began: Instant
         calls,
         talks, foreseen, took_ms, "calls failed over to this node"
     );
-    tokio::spawn(async move {
+    task::spawn(async move {
         let node = NodeLegs::new(shared);
         while !legs.is_empty() {
             tokio::time::sleep(TAKEN_LOOK).await;

@@ -22,6 +22,7 @@ use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::LegId;
 use strowger_sip::leg::Leg;
 use strowger_sip::sdp::{self, T38Params};
+use strowger_supervisor::task;
 use tracing::{debug, info};
 
 use super::super::Shared;
@@ -360,7 +361,7 @@ fn settle_later(shared: &Arc<Shared>, leg: LegId) {
         return;
     }
     let shared = Arc::clone(shared);
-    tokio::spawn(async move {
+    task::spawn(async move {
         tokio::time::sleep(AGAIN).await;
         settle(&shared, leg);
     });

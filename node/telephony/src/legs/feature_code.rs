@@ -8,6 +8,7 @@ use strowger_core::ivr::feature_code_result::{FeatureCodeReport, ReportPhrase};
 use strowger_media::{Clip, PlayToken, Tone};
 use strowger_speech::prompt_pack::Phrase;
 use strowger_speech::tts::Utterance;
+use strowger_supervisor::task;
 use tracing::debug;
 
 use super::super::Shared;
@@ -26,7 +27,7 @@ impl NodeLegs {
         report: FeatureCodeReport,
     ) {
         let own = Self::new(Arc::clone(&self.shared));
-        tokio::spawn(async move {
+        task::spawn(async move {
             let clip = put_together(&own.shared, &report).await;
             own.play_clip(play, clip);
         });

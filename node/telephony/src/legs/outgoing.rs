@@ -14,6 +14,7 @@ use strowger_sip::leg::{InviteSpec, Leg, early_media_supported};
 use strowger_sip::message::{HeaderName, NameAddr, Uri};
 use strowger_sip::token::LegToken;
 use strowger_sip::transport::{Flow, Protocol};
+use strowger_supervisor::task;
 use tracing::{debug, warn};
 
 use super::super::{Shared, SipPorts};
@@ -246,7 +247,7 @@ impl NodeLegs {
         let entry = LegEntry::new(call.id, call.address, false, Offer::default());
         self.shared.legs.insert(leg, entry);
         let (own, call) = (Self::new(Arc::clone(&self.shared)), call.clone());
-        tokio::spawn(async move {
+        task::spawn(async move {
             let until = Instant::now() + RUNG_MAX;
             let mut is_cancelled = false;
             while own.has_stale_call(&call, leg) && Instant::now() < until {
@@ -470,7 +471,7 @@ impl NodeLegs {
         (remote, other_than): (SocketAddr, Option<SocketAddr>),
     ) {
         let shared = Arc::clone(&self.shared);
-        tokio::spawn(async move {
+        task::spawn(async move {
             tokio::time::sleep(patience).await;
             if sip.has_response() {
                 return;

@@ -12,6 +12,7 @@ use strowger_core::ids::{BlobId, CallId, LegId};
 use strowger_core::voicemail::mailbox::MailboxAudio;
 use strowger_media::{Clip, PlayToken, Repeat, Tone};
 use strowger_speech::prompt_pack::Phrase;
+use strowger_supervisor::task;
 use tracing::{debug, warn};
 
 use super::{
@@ -258,7 +259,7 @@ impl NodeLegs {
     /// Makes sure that the call learns of the end of a sound even if the engine does not report it.
     pub(super) fn arm_play_timeout(&self, leg: LegId, token: PlayToken, length: Duration) {
         let shared = Arc::clone(&self.shared);
-        tokio::spawn(async move {
+        task::spawn(async move {
             // Nothing is sent, and nothing ends, before the far end has described its audio, or
             // before the ACK of a caller who must send one.
             let state = |entry: &mut LegEntry| entry.is_playing(token).then(|| entry.is_heard());

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use strowger_actors::ports::LegEvent;
 use strowger_core::call::{CallRow, LegTarget};
 use strowger_core::ids::LegId;
+use strowger_supervisor::task;
 
 use super::{LegEntry, NodeLegs, Offer, report_event, to_sip_flow};
 use crate::failover::orphaned_legs;
@@ -55,7 +56,7 @@ impl NodeLegs {
         let (own, call) = (Self::new(Arc::clone(&self.shared)), call.clone());
         // There may be a connection already that this node has made for an earlier call: it is used at once.
         let way = own.tcp_flow(&call, leg);
-        tokio::spawn(async move {
+        task::spawn(async move {
             let listens = async {
                 match &way {
                     Some(flow) => own.try_connect(flow).await,

@@ -17,6 +17,7 @@ use strowger_recording::catalog::Catalog;
 use strowger_recording::layout::{Layout, RATE};
 use strowger_recording::vad::{self, Content};
 use strowger_recording::writer;
+use strowger_supervisor::task;
 use tracing::warn;
 
 use super::super::Shared;
@@ -81,7 +82,7 @@ impl NodeLegs {
         if tape.silence_ms.is_some() {
             let screening = screen_voicemail(Arc::clone(&self.shared), tape.recording);
             // After that, the state machine delivers the message unscreened.
-            tokio::spawn(tokio::time::timeout(
+            task::spawn(tokio::time::timeout(
                 Duration::from_millis(MESSAGE_SAVED_MS),
                 screening,
             ));
@@ -95,7 +96,7 @@ impl NodeLegs {
             return;
         }
         let shared = Arc::clone(&self.shared);
-        tokio::spawn(async move {
+        task::spawn(async move {
             while let Some(quiet) = shared.recordings.silence_duration(id) {
                 if quiet >= most {
                     if let Some(end) = DtmfDigit::parse('#') {
@@ -112,7 +113,7 @@ impl NodeLegs {
     pub(super) fn report_when_replicated(&self, leg: LegId, spoken: CallerRecording) {
         let shared = Arc::clone(&self.shared);
         let now = shared.state.read().meta.now;
-        tokio::spawn(async move {
+        task::spawn(async move {
             let recording = spoken.recording;
             let catalog = Catalog::new(&shared.cluster, &shared.vault);
             let row = catalog.row(recording);
@@ -172,7 +173,7 @@ async fn screen_voicemail(shared: Arc<Shared>, message: RecordingId) {
 async fn wait_written(shared: &Arc<Shared>, id: RecordingId, end: u64) {
     loop {
         let own = Arc::clone(&shared.recordings);
-        let places = tokio::task::spawn_blocking(move || own.store().chunks(id)).await;
+        let places = task::spawn_blocking(move || own.store().chunks(id)).await;
         let places = places.unwrap_or_default().into_iter();
         let ends = places.map(|(_, place)| place.at + u64::from(place.samples));
         let is_written = ends.max().unwrap_or(0) + TOLERATED >= end;

@@ -12,6 +12,7 @@ use strowger_core::ids::LegId;
 use strowger_core::limits::LEG_RECOVERY_MS;
 use strowger_sip::dialog::Dialog;
 use strowger_sip::leg::{Leg, LegEndedBy, LegEvent as SipEvent, LegSink};
+use strowger_supervisor::task;
 use tokio::sync::mpsc;
 use tracing::info;
 
@@ -71,7 +72,7 @@ pub(super) fn watch_reinvite(shared: &Arc<Shared>, leg: LegId) {
         .legs
         .with_entry(leg, |entry| entry.moved_at)
         .flatten();
-    tokio::spawn(async move {
+    task::spawn(async move {
         let pending = |entry: &mut LegEntry| {
             entry
                 .sip
@@ -169,7 +170,7 @@ pub(super) fn begin(shared: &Arc<Shared>, leg: LegId, loss: Loss) -> Option<()> 
         next: if was_held { Step::Ring } else { Step::Replace },
     };
     report_event(shared, leg, LegEvent::DialogLost);
-    tokio::spawn(redial.run());
+    task::spawn(redial.run());
     Some(())
 }
 

@@ -10,6 +10,7 @@ use strowger_core::call::rules::join::OtherLeg;
 use strowger_core::ids::LegId;
 use strowger_core::pbx::transfer::TransferReport;
 use strowger_sip::message::{Replaces, Uri};
+use strowger_supervisor::task;
 
 use super::super::Shared;
 use super::{LegEntry, log_leg_error, redirect, report_event};
@@ -55,7 +56,7 @@ pub(super) fn on_refer(
         return pass(shared, leg, request, (to, replaces), is_known);
     };
     let (shared, to, replaces) = (Arc::clone(shared), to.clone(), replaces.cloned());
-    tokio::spawn(async move {
+    task::spawn(async move {
         catch_up(&shared, index).await;
         pass(&shared, leg, request, (&to, replaces.as_ref()), false);
     });

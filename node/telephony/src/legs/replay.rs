@@ -11,6 +11,7 @@ use strowger_actors::ports::{AudioMissing, LegEvent};
 use strowger_core::ids::{LegId, RecordingId};
 use strowger_media::{Clip, PlayToken, Repeat};
 use strowger_recording::layout::RATE;
+use strowger_supervisor::task;
 use tokio::sync::oneshot;
 
 use super::{LegEntry, NodeLegs, report_event};
@@ -21,7 +22,7 @@ impl NodeLegs {
     /// have it.
     pub(super) fn replay(&self, play: (LegId, PlayToken), from: (RecordingId, u64)) {
         let own = Self::new(Arc::clone(&self.shared));
-        tokio::spawn(async move { own.play_stretches(play, from).await });
+        task::spawn(async move { own.play_stretches(play, from).await });
     }
 
     async fn play_stretches(

@@ -21,6 +21,7 @@ use strowger_core::ids::LegId;
 use strowger_sip::endpoint::Endpoint;
 use strowger_sip::message::Uri;
 use strowger_sip::transport::{Flow, Protocol};
+use strowger_supervisor::task;
 use tracing::debug;
 
 use super::super::Shared;
@@ -82,8 +83,8 @@ pub async fn watch_relayed_legs(shared: Arc<Shared>) {
             shared.legs.by_way_of(&lost, is_settled)
         };
         for leg in attempts.due(legs.into_iter(), Instant::now(), (Duration::ZERO, AGAIN)) {
-            tokio::spawn(lead_here(Arc::clone(&shared), leg));
-            tokio::spawn(await_registration(Arc::clone(&shared), leg));
+            task::spawn(lead_here(Arc::clone(&shared), leg));
+            task::spawn(await_registration(Arc::clone(&shared), leg));
         }
     }
 }
@@ -167,6 +168,6 @@ async fn await_registration(shared: Arc<Shared>, leg: LegId) -> Option<()> {
 
 async fn packets_received(shared: &Arc<Shared>, leg: LegId) -> Option<u64> {
     let shared = Arc::clone(shared);
-    let stats = tokio::task::spawn_blocking(move || shared.engine.stats(leg_key(leg)));
+    let stats = task::spawn_blocking(move || shared.engine.stats(leg_key(leg)));
     Some(stats.await.ok()?.ok()?.packets_received)
 }

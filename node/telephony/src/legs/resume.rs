@@ -21,6 +21,7 @@ use strowger_sip::leg::Leg;
 use strowger_sip::sdp;
 use strowger_sip::token::LegToken;
 use strowger_sip::transport::{Flow, Protocol};
+use strowger_supervisor::task;
 use tracing::{debug, warn};
 
 use super::super::Shared;
@@ -544,11 +545,11 @@ fn is_over_udp(sip: &Leg) -> bool {
 fn ask_when_unheard(shared: &Arc<Shared>, leg: LegId) {
     let shared = Arc::clone(shared);
     let doubted = shared.silent.is_after_outage(Instant::now());
-    tokio::spawn(async move {
+    task::spawn(async move {
         tokio::time::sleep(UNHEARD_MAX).await;
         // All legs of a dead node are looked at together, and each answer takes a round of the engine.
         let own = Arc::clone(&shared);
-        let stats = tokio::task::spawn_blocking(move || own.engine.stats(leg_key(leg)));
+        let stats = task::spawn_blocking(move || own.engine.stats(leg_key(leg)));
         let packets = match stats.await {
             Ok(Ok(stats)) => stats.packets_received,
             // Nobody knows, and a question does no harm.
@@ -631,7 +632,7 @@ pub(super) fn on_move_rejected(shared: &Arc<Shared>, leg: LegId, status: u16) {
         408 | 481 => {}
         491 | 500 if moved_at.elapsed() < BUSY_MAX => {
             let shared = Arc::clone(shared);
-            tokio::spawn(async move {
+            task::spawn(async move {
                 tokio::time::sleep(TELL_AGAIN).await;
                 reinvite_if_moved(&shared, leg);
             });

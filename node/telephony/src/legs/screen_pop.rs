@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use strowger_core::call::{CallRow, LegRole};
 use strowger_core::ids::LegId;
+use strowger_supervisor::task;
 
 use super::{LegEntry, NodeLegs, Offer};
 
@@ -37,7 +38,7 @@ impl NodeLegs {
         let entry = LegEntry::new(call.id, call.address, false, Offer::default());
         self.shared.legs.insert(leg, entry);
         let (own, call) = (Self::new(Arc::clone(&self.shared)), call.clone());
-        tokio::spawn(async move {
+        task::spawn(async move {
             tokio::time::sleep(CARD_AHEAD).await;
             if own.is_invite_pending(&call, leg) {
                 own.invite_when_connected(&call, leg);

@@ -8,6 +8,7 @@ use std::time::Duration;
 use strowger_core::call::{CallRow, Cause, Transport};
 use strowger_core::ids::LegId;
 use strowger_sip::transport::{Flow, Protocol};
+use strowger_supervisor::task;
 use tracing::debug;
 
 use super::{LegEntry, NodeLegs, Offer, ended, report_event};
@@ -27,7 +28,7 @@ impl NodeLegs {
         legs.entry(leg).or_insert_with(new);
         drop(legs);
         let (own, call) = (Self::new(Arc::clone(&self.shared)), call.clone());
-        tokio::spawn(async move {
+        task::spawn(async move {
             let is_connected = own.try_connect(&flow).await;
             if !own.is_invite_pending(&call, leg) {
                 return;

@@ -8,6 +8,7 @@ use strowger_core::ivr::text::SpokenText;
 use strowger_core::site::Site;
 use strowger_media::{Clip, PlayToken, Repeat};
 use strowger_speech::tts::caller::TtsRenderer;
+use strowger_supervisor::task;
 
 use super::super::Shared;
 use super::{LegEntry, NodeLegs};
@@ -17,7 +18,7 @@ impl NodeLegs {
     /// Plays a text as soon as all of it is there.
     pub(super) fn play_tts(&self, play: (LegId, PlayToken), text: SpokenText) {
         let own = Self::new(Arc::clone(&self.shared));
-        tokio::spawn(async move { own.speak_whole(play, &text).await });
+        task::spawn(async move { own.speak_whole(play, &text).await });
     }
 
     async fn speak_whole(&self, (leg, token): (LegId, PlayToken), text: &SpokenText) {

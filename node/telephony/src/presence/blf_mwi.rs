@@ -33,6 +33,7 @@ use strowger_sip::subscription::{
     EventPackage, Presence, SubscriptionState, WatchedDialog, dialog_info, message_summary, notify,
     presence_info,
 };
+use strowger_supervisor::task;
 use tracing::debug;
 
 use super::subscriptions::dialog_of;
@@ -217,7 +218,7 @@ impl Notifier {
             }
         }
         for report in reports {
-            tokio::spawn(Arc::clone(self).tell(watched.clone(), report));
+            task::spawn(Arc::clone(self).tell(watched.clone(), report));
         }
         more
     }

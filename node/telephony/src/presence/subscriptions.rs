@@ -15,6 +15,7 @@ use strowger_sip::message::{HeaderName, Request, Response, response_to};
 use strowger_sip::registrar::ExpiryBounds;
 use strowger_sip::subscription::EventPackage;
 use strowger_sip::token::LegToken;
+use strowger_supervisor::task;
 
 use super::blf_mwi;
 use crate::Shared;
@@ -93,7 +94,7 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
         return incoming.response(404);
     } else if expires_s == 0 && !is_renewal {
         // The phone only wants to know what goes on now.
-        tokio::spawn(blf_mwi::notify_once(Arc::clone(shared), wish));
+        task::spawn(blf_mwi::notify_once(Arc::clone(shared), wish));
         Ok(Reply::Done)
     } else {
         shared

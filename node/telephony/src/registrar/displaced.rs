@@ -16,6 +16,7 @@ use strowger_core::state::{State, TenantKey};
 use strowger_core::time::TimeMs;
 use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::fault::code;
+use strowger_supervisor::task;
 
 use crate::Shared;
 use crate::signalling::options;
@@ -175,7 +176,7 @@ pub(crate) fn detect_displacement(
         return;
     }
     let (shared, extension, phone) = (Arc::clone(shared), extension.clone(), phone.clone());
-    tokio::spawn(async move {
+    task::spawn(async move {
         let targets = [(phone.flow.local.ip(), phone.target())];
         let status = options::probe_all(&shared, &targets, None).await;
         // Another device may have the address by now, and does not know the extension.

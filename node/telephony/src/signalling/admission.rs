@@ -30,6 +30,7 @@ use strowger_sip::message::{HeaderName, ReasonValue, Request, Response, Uri};
 use strowger_sip::sdp::{self, NegotiateError};
 use strowger_sip::token::LegToken;
 use strowger_sip::transport::{FloodBudget, Protocol};
+use strowger_supervisor::task;
 use tracing::{debug, warn};
 
 use super::{call_return, leg_events, replaces};
@@ -202,7 +203,7 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
                 return enter(owner, invite, admitted);
             };
             let shared = Arc::clone(shared);
-            tokio::spawn(async move {
+            task::spawn(async move {
                 replaces::catch_up(&shared, index).await;
                 enter(&shared, invite, admitted);
             });
@@ -312,7 +313,7 @@ fn enter(shared: &Arc<Shared>, invite: IncomingInvite, mut admitted: Admitted) {
     let Some(arrival) = shared.arriving.try_acquire(claim, Instant::now()) else {
         return turn_away(shared, invite, GuestRejection::Busy, Cause::CONGESTION);
     };
-    tokio::spawn(commit(Arc::clone(shared), invite, admitted, arrival));
+    task::spawn(commit(Arc::clone(shared), invite, admitted, arrival));
 }
 
 /// True for a call to an emergency service. If somebody dials its number who may not call outside, that leads to the

@@ -10,6 +10,7 @@ use strowger_sip::endpoint::{FlowResolver, Handler, IncomingInvite, IncomingRequ
 use strowger_sip::message::{Method, Request, Uri};
 use strowger_sip::token::LegToken;
 use strowger_sip::transport::{FloodBudget, Flow, TlsClient, TlsServer};
+use strowger_supervisor::task;
 
 use super::admission;
 use crate::Shared;
@@ -41,7 +42,7 @@ impl Handler for SipHandler {
         match request.request().method {
             Method::Register => registrar::serve(shared, request),
             Method::Subscribe => {
-                tokio::spawn(subscriptions::serve(shared, request));
+                task::spawn(subscriptions::serve(shared, request));
             }
             _ => {
                 let response = request.response(405);

@@ -16,6 +16,7 @@ use strowger_core::state::State;
 use strowger_media::Repeat;
 use strowger_sip::leg::Leg;
 use strowger_speech::prompt_pack::Phrase;
+use strowger_supervisor::task;
 use tokio::sync::Notify;
 use tracing::debug;
 
@@ -184,7 +185,7 @@ fn tell(shared: &Arc<Shared>, leg: LegId, sip: Leg) -> bool {
         return false;
     }
     let shared = Arc::clone(shared);
-    tokio::spawn(async move {
+    task::spawn(async move {
         // If it takes too long, it is cut off.
         let _ = tokio::time::timeout(longest, said.notified()).await;
         let ending = shared.legs.with_entry(leg, |entry| {

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
 use strowger_core::ivr::flow::bot::BotFailure;
+use strowger_supervisor::task;
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
@@ -121,7 +122,7 @@ impl Connection {
             Some(_) => CloseCode::Policy,
             None => CloseCode::Normal,
         };
-        tokio::spawn(timeout(self.timeout, async move {
+        task::spawn(timeout(self.timeout, async move {
             if let Some((_, reason)) = failure {
                 let _ = self.send(|writer| writer.error(&reason)).await;
             }

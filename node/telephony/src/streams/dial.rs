@@ -8,6 +8,7 @@ use strowger_core::site::StreamSpec;
 use strowger_platform::http_client::{
     Credential, LATE, oauth, parse_ca_certificates, proxy, tls_config,
 };
+use strowger_supervisor::task;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
@@ -41,7 +42,7 @@ pub(super) async fn dial(stream: &Stream) -> Result<Socket, String> {
     let spec = stream.spec.clone();
     let deadline = Instant::now() + Duration::from_millis(spec.timeout_ms);
     // OAuth and proxy selection block, and a TLS handshake would delay the audio of other streams.
-    let dialling = tokio::task::spawn_blocking(move || {
+    let dialling = task::spawn_blocking(move || {
         credential.authorize(&spec.url, |header| {
             let result = Handle::current().block_on(timeout_at(deadline, handshake(&spec, header)));
             result.map_err(|_| LATE)?.map_err(|why| why.to_string())

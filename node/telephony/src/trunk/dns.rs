@@ -25,6 +25,7 @@ use strowger_platform::failure::Backoff;
 use strowger_platform::fault::code;
 use strowger_sip::message::{NameAddr, Uri};
 use strowger_sip::transport::{Flow, Protocol};
+use strowger_supervisor::task;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::info;
@@ -326,7 +327,7 @@ async fn ask(
     before: Option<Servers>,
 ) -> (Host, Result<DnsAnswer, String>) {
     // Made anew each time, so that changes of this machine's settings are followed.
-    let resolver = tokio::task::spawn_blocking(move || resolver::resolver(&servers)).await;
+    let resolver = task::spawn_blocking(move || resolver::resolver(&servers)).await;
     let resolver = resolver.unwrap_or_else(|why| Err(why.to_string()));
     let found = match resolver {
         Ok(resolver) => {

@@ -13,6 +13,7 @@ use strowger_cluster::identity::{self, Identity};
 use strowger_cluster::{IdentityError, JoinError};
 use strowger_platform::bootstrap;
 use strowger_platform::fault::{OperatorError, code};
+use strowger_supervisor::task;
 use tokio::time::Instant;
 
 use super::folder::{DemoDir, api_address, cluster_address, write_atomic};
@@ -243,7 +244,7 @@ async fn join(folder: &DemoDir, number: u8, token: String) -> Result<(), Operato
     let place = format!("node {number}");
     let data = folder.data_dir(number);
     let joined =
-        tokio::task::spawn_blocking(move || identity::join(&data, &token, cluster_address(number)));
+        task::spawn_blocking(move || identity::join(&data, &token, cluster_address(number)));
     let refused = |error: &dyn std::fmt::Display| {
         OperatorError::from_error(code::DEMO_NODE, error, "start over with --fresh")
             .at(place.clone())

@@ -55,6 +55,7 @@ use site::DemoSite;
 use strowger_core::conversation::Medium;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::runtime;
+use strowger_supervisor::task;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use traffic::Traffic;
 
@@ -240,7 +241,7 @@ async fn load_history(
         return Some("history      add --history for synthetic past calls, shifts and reviews");
     }
     let (api, site) = (exchange.first_api().clone(), site.read.site.clone());
-    let loading = tokio::spawn(async move {
+    let loading = task::spawn(async move {
         if let Err(why) = history::load(&api, &site).await {
             screen::print_note(&format!(
                 "cannot load the synthetic history: {why}; start over with --fresh"

@@ -10,6 +10,7 @@ use std::time::Duration;
 use strowger_core::codec::Codec;
 use strowger_media::{Clip, Law, Tone};
 use strowger_sip::sdp::{Direction, LocalMedia, NegotiatedMedia, SrtpPolicy};
+use strowger_supervisor::task;
 use tokio::net::UdpSocket;
 use tokio::task::JoinHandle;
 use tokio::time::MissedTickBehavior;
@@ -72,7 +73,7 @@ impl ToneSender {
         };
         let (socket, tone) = (Arc::clone(&self.socket), Arc::clone(&self.tone));
         let number = agreed.payload_type;
-        self.speaking = Some(tokio::spawn(async move {
+        self.speaking = Some(task::spawn(async move {
             speak(&socket, remote, number, tone.encoded(law)).await;
         }));
     }

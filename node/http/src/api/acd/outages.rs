@@ -21,6 +21,7 @@ use strowger_service::reader::Reader;
 use strowger_service::security::access_scope::{AccessScope, ClientScope};
 use strowger_service::security::principal::set_audit_target;
 use strowger_service::view::acd::outages::outage;
+use strowger_supervisor::task;
 
 use crate::api::pbx::blocklist::patterns;
 use crate::limits;
@@ -150,11 +151,9 @@ async fn notice(reader: &Reader, new: api::NewOutage) -> Result<(String, Vec<u8>
             let clip = spoken.map_err(|why| why.to_diagnostic(&utterance.text))?;
             (text, clip.duration_ms(), clip.to_wav())
         }
-        (None, Some(file)) if new.voice.is_none() => {
-            tokio::task::spawn_blocking(move || transcode(file))
-                .await
-                .map_err(|error| internal_error(&error))??
-        }
+        (None, Some(file)) if new.voice.is_none() => task::spawn_blocking(move || transcode(file))
+            .await
+            .map_err(|error| internal_error(&error))??,
         _ => {
             return Err(ApiError::bad_request(
                 "the notice is missing or ambiguous",

@@ -31,6 +31,7 @@ use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 use strowger_service::security::principal::scope;
 use strowger_statistics::StatsGrouping;
+use strowger_supervisor::task;
 use tokio::sync::mpsc;
 
 use crate::limits;
@@ -54,7 +55,7 @@ pub async fn cdrs(reader: Reader, Query(asked): Query<CdrQuery>) -> Result<Respo
     // People read the newest ones; the others are exports.
     let with_names = asked.last.is_some();
     let (sender, receiver) = mpsc::channel(2);
-    let producer = tokio::task::spawn_blocking(move || {
+    let producer = task::spawn_blocking(move || {
         let mut search = reader.search_cdrs(filter, order);
         let (mut left, mut text, mut first) = (limit, String::from("["), true);
         while left > 0 {

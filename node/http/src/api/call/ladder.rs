@@ -21,6 +21,7 @@ use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 use strowger_service::{NodeContext, view};
 use strowger_sip::ladder::{TracedMessage, leg_thread};
+use strowger_supervisor::task;
 use tokio::task::JoinSet;
 
 use crate::limits;
@@ -64,7 +65,7 @@ pub async fn ladder(
     let rows = context.cluster.rows();
     let known = known(&context, &*rows, call).ok_or_else(missing)?;
     let until = known.until.plus(limits::LADDER_AFTER_MS);
-    let deciding = tokio::task::spawn_blocking(move || {
+    let deciding = task::spawn_blocking(move || {
         let mut steps = events(&*rows, call, until);
         steps.extend(choices(&*rows, call));
         steps
@@ -115,7 +116,7 @@ pub(crate) async fn collect_sip_messages(
         });
     }
     let gauges = Arc::clone(&context.gauges);
-    let reading = tokio::task::spawn_blocking(move || gauges.sip_trace(&threads)).await;
+    let reading = task::spawn_blocking(move || gauges.sip_trace(&threads)).await;
     let mut found = vec![(own, reading.unwrap_or_default())];
     while let Some(answer) = asking.join_next().await {
         match answer {

@@ -18,6 +18,7 @@ use strowger_service::crm::customers::non_blank;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 use strowger_service::{conversation, view};
+use strowger_supervisor::task;
 use tokio::sync::Semaphore;
 
 const BINARY: &str = "application/octet-stream";
@@ -119,9 +120,8 @@ pub async fn preview(
     let (media_type, image) = match image_type(&bytes) {
         Some(media_type) if page == 1 => (media_type, bytes),
         None if medium == Medium::Fax && bytes.starts_with(b"%PDF-") => {
-            let task = tokio::task::spawn_blocking(move || {
-                (Program::current().preview(&bytes, page), permit)
-            });
+            let task =
+                task::spawn_blocking(move || (Program::current().preview(&bytes, page), permit));
             match task
                 .await
                 .map_err(|error| ApiError(internal_error(&error)))?

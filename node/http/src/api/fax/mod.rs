@@ -21,6 +21,7 @@ use strowger_service::commit::internal_error;
 use strowger_service::crm::customers::non_blank;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
+use strowger_supervisor::task;
 use tokio::sync::Semaphore;
 
 use super::conversation::lists;
@@ -182,7 +183,7 @@ async fn convert(body: Body) -> Result<Document, ApiError> {
     let converted = match to_bytes(body, api::FAX_FILE_BYTES_MAX).await {
         Ok(file) => {
             let conversion =
-                tokio::task::spawn_blocking(move || (Program::current().convert(&file), permit));
+                task::spawn_blocking(move || (Program::current().convert(&file), permit));
             conversion
                 .await
                 .map_err(|error| ApiError(internal_error(&error)))?

@@ -23,6 +23,7 @@ use strowger_service::reader::Unscoped;
 use strowger_site::ParsedSite;
 use strowger_site::import::import as merged;
 use strowger_site::sheet::Sheet;
+use strowger_supervisor::task;
 
 use crate::api::site::versions::{activate, mail_server_warning, plan, seal_secrets};
 
@@ -42,7 +43,7 @@ pub async fn import(
     let row = context.site_row()?;
     let (site, text) = (Arc::clone(&row.site), row.text.clone());
     let (dry_run, list_rejected) = (wanted.dry_run, wanted.list_rejected);
-    let reading = tokio::task::spawn_blocking(move || {
+    let reading = task::spawn_blocking(move || {
         let sheet = Sheet {
             file: &wanted.file,
             bytes: wanted.text.as_bytes(),

@@ -6,6 +6,7 @@ use strowger_core::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen}
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::Subscriber;
 use strowger_service::reader::Reader;
+use strowger_supervisor::task;
 
 /// The same command, with its numbers as the site writes them. Takes some time with a large site.
 pub async fn normalise_action(reader: &Reader, mut action: Action) -> Action {
@@ -42,7 +43,7 @@ pub(crate) async fn normalise_numbers(reader: &Reader, numbers: Vec<String>) -> 
         return numbers;
     };
     let given = numbers.clone();
-    let finding = tokio::task::spawn_blocking(move || {
+    let finding = task::spawn_blocking(move || {
         let directory = Directory::from_site(&site);
         let found = numbers.into_iter().map(|text| {
             let dialled = Subscriber::without_context(text);

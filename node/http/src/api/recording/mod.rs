@@ -24,6 +24,7 @@ use strowger_service::recording::links::author_key;
 use strowger_service::search::{self, Field};
 use strowger_service::security::principal::set_audit_target;
 use strowger_statistics::StatsGrouping;
+use strowger_supervisor::task;
 use tokio::sync::mpsc;
 
 use super::call::cdrs::{parse_page_cursor, parse_time};
@@ -214,7 +215,7 @@ pub(super) async fn serve_audio(
     let range = range(headers, length);
     let (from, to) = range.unwrap_or((0, length));
     let (sender, mut parts) = mpsc::channel(4);
-    tokio::spawn(found.send((from, to), sender));
+    task::spawn(found.send((from, to), sender));
     let parts = futures_util::stream::poll_fn(move |task| parts.poll_recv(task));
     Ok((
         damage,

@@ -20,6 +20,7 @@ use strowger_service::error::{ApiError, Body};
 use strowger_service::idempotency;
 use strowger_service::reader::{Reader, Unscoped};
 use strowger_service::security::principal::{Principal, scope};
+use strowger_supervisor::task;
 use tokio::time::sleep;
 
 use crate::limits;
@@ -220,7 +221,7 @@ pub(crate) async fn sync_admin_token_file(context: Arc<NodeContext>) {
     loop {
         let known = renewals();
         let (folder, token) = (data.clone(), context.vault.admin_token(known));
-        let writing = tokio::task::spawn_blocking(move || bootstrap::write_token(&folder, &token));
+        let writing = task::spawn_blocking(move || bootstrap::write_token(&folder, &token));
         let why = match writing.await {
             Ok(written) => written.err().map(|fault| fault.to_string()),
             Err(error) => Some(error.to_string()),

@@ -10,6 +10,7 @@ use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Unscoped;
 use strowger_site as site;
 use strowger_site::{describe, sources};
+use strowger_supervisor::task;
 
 use super::files::{MissingSecretFiles, fill_stored_secrets};
 use super::versions::{active_version, attachments, mail_server_warning, require_single_tenant};
@@ -24,7 +25,7 @@ pub async fn check(
     let (file, text) = (upload.file.clone(), upload.text.clone());
     let (_, imported) = active_version(&context);
     let voice = site_voice(&context);
-    let reading = tokio::task::spawn_blocking(move || {
+    let reading = task::spawn_blocking(move || {
         let read = || {
             let attachments = attachments(&upload)?;
             site::read_with_tts(&upload.file, &upload.text, &attachments, &imported, &voice)

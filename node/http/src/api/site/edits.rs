@@ -22,6 +22,7 @@ use strowger_service::security::principal::Principal;
 use strowger_site::edit::policy::Editor;
 use strowger_site::edit::{Draft, Values};
 use strowger_site::warnings::warnings;
+use strowger_supervisor::task;
 use tokio::sync::Mutex;
 
 use super::files;
@@ -376,7 +377,7 @@ pub(super) async fn blocking<T: Send + 'static>(
     context: &NodeContext,
     work: impl FnOnce() -> Result<T, OperatorError> + Send + 'static,
 ) -> Result<T, ApiError> {
-    match tokio::task::spawn_blocking(move || at_low_priority(work))
+    match task::spawn_blocking(move || at_low_priority(work))
         .await
         .map_err(|error| internal_error(&error))?
     {

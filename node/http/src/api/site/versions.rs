@@ -36,6 +36,7 @@ use strowger_site::diff::{self, Difference, difference};
 use strowger_site::script_versions::check_pinned_scripts;
 use strowger_site::{ParsedSite, sources, warnings};
 use strowger_speech::tts::of_site::SiteSynthesizer;
+use strowger_supervisor::task;
 
 use super::{edits, files, secret_history};
 use crate::api::cluster::host_checks::{UploadedSiteFile, check_service_addresses};
@@ -55,9 +56,8 @@ pub async fn upload(
     let (base, imported) = active_version(&context);
     check_base(upload.base, base)?;
     let voice = site_voice(&context);
-    let reading = tokio::task::spawn_blocking(move || {
-        at_low_priority(move || read(&upload, &imported, &voice))
-    });
+    let reading =
+        task::spawn_blocking(move || at_low_priority(move || read(&upload, &imported, &voice)));
     let read = reading.await.map_err(|error| internal_error(&error))??;
     submit(
         &context,

@@ -17,6 +17,7 @@ use strowger_service::commit::internal_error;
 use strowger_service::error::ApiError;
 use strowger_service::reader::{Bypass, Reader};
 use strowger_statistics::{StatsGrouping, StatsInterval, format_time, period};
+use strowger_supervisor::task;
 
 use super::saved_reports;
 use super::statements::sees_costs;
@@ -313,7 +314,7 @@ pub(crate) async fn respond(
     let status = error
         .map(|error| error.into_response().status())
         .unwrap_or_default();
-    let html = tokio::task::spawn_blocking(move || document.html()).await;
+    let html = task::spawn_blocking(move || document.html()).await;
     let html = html
         .map_err(|error| internal_error(&error))?
         .map_err(|error| internal_error(&error))?;

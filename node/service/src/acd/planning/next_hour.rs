@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use strowger_api as api;
 use strowger_core::limits::DAY_MS;
 use strowger_core::time::TimeMs;
+use strowger_supervisor::task;
 
 use super::Planner;
 use super::demand::{Effort, INTERVAL_MS};
@@ -40,7 +41,7 @@ impl NextHour {
             return;
         };
         let context = Arc::clone(context);
-        tokio::task::spawn_blocking(move || {
+        task::spawn_blocking(move || {
             *refreshed = current;
             let needs =
                 Planner::new(&context, &AccessScope::Everything).map(|planner| planner.needs());

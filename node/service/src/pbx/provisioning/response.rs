@@ -26,6 +26,7 @@ use strowger_site::phones::models::{
 };
 use strowger_site::phones::template::render;
 use strowger_site::phones::{AUTHORITY, Ports, Settings, phonebook};
+use strowger_supervisor::task;
 
 use crate::NodeContext;
 use crate::limits;
@@ -404,7 +405,7 @@ async fn template(context: &NodeContext, caller: &Caller) -> Result<String, Deni
     }
     let blob = caller.model.own.ok_or(BROKEN)?;
     let blobs = Arc::clone(&context.blobs);
-    let reading = tokio::task::spawn_blocking(move || blobs.store().read(blob));
+    let reading = task::spawn_blocking(move || blobs.store().read(blob));
     let bytes = reading.await.ok().flatten().ok_or(LATER)?;
     String::from_utf8(bytes).map_err(|_| BROKEN)
 }

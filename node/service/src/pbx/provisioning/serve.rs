@@ -19,6 +19,7 @@ use strowger_cluster::beat;
 use strowger_core::ids::NodeId;
 use strowger_platform::descriptors;
 use strowger_platform::fault::code;
+use strowger_supervisor::task;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, sleep_until, timeout};
@@ -44,7 +45,7 @@ pub async fn serve(context: Arc<NodeContext>, own: IpAddr) {
             match TcpListener::bind(SocketAddr::new(address, port)).await {
                 Ok(listener) => {
                     let accepting = accept(listener, Arc::clone(&context), Arc::clone(&places));
-                    open.insert(address, AbortOnDropHandle::new(tokio::spawn(accepting)));
+                    open.insert(address, AbortOnDropHandle::new(task::spawn(accepting)));
                     trouble.remove(&address);
                 }
                 // A service address that comes to this node is there a moment later.
@@ -101,7 +102,7 @@ async fn accept(listener: TcpListener, context: Arc<NodeContext>, places: Arc<Pl
             .await
         {
             let context = Arc::clone(&context);
-            tokio::spawn(async move {
+            task::spawn(async move {
                 let attending = attend(&context, stream, source);
                 let _ = timeout(limits::PHONE_FILE_TIMEOUT, attending).await;
                 drop(place);

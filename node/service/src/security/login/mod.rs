@@ -18,6 +18,7 @@ use strowger_core::security::user::{Credential, UserChange, UserRow};
 use strowger_core::state::command::{Command, Reply};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::secrets::{generate_token_secret, secret_hash};
+use strowger_supervisor::task;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use self::throttle::{Attempt, Throttle};
@@ -156,7 +157,7 @@ async fn authenticate(
             tracing::warn!(%source, user = user.as_ref().map(UserRow::name), "login failed");
             if let Some(user) = user {
                 let failure = UserChange::LoginFailed(source.to_string());
-                tokio::spawn(async move { change(&context, &user, failure).await });
+                task::spawn(async move { change(&context, &user, failure).await });
             }
         }
         result
@@ -304,7 +305,7 @@ async fn blocking<T: Send + 'static>(
     permit: OwnedSemaphorePermit,
     work: impl FnOnce() -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
-    let task = tokio::task::spawn_blocking(move || {
+    let task = task::spawn_blocking(move || {
         let _permit = permit;
         work()
     });

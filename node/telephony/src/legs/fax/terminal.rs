@@ -11,6 +11,7 @@ use strowger_core::call::Codec;
 use strowger_core::call::reconcile::Audio;
 use strowger_core::ids::LegId;
 use strowger_sip::sdp::T38Params;
+use strowger_supervisor::task;
 
 use super::{FaxOfferReason, LegEntry, grant_on, report_event, send_offer};
 use crate::Shared;
@@ -56,14 +57,14 @@ pub(super) fn start(shared: &Arc<Shared>, leg: LegId) {
     shared
         .legs
         .with_entry(leg, |entry| entry.common.terminal = Some(terminal));
-    tokio::spawn(negotiate(
+    task::spawn(negotiate(
         Arc::clone(shared),
         leg,
         terminal,
         transfer.is_sending(),
     ));
     let shared = Arc::clone(shared);
-    tokio::task::spawn_blocking(move || {
+    task::spawn_blocking(move || {
         transfer.run(&shared, |link| attach(&shared, leg, link));
         report_event(&shared, leg, LegEvent::Played(Audio::Fax));
     });
