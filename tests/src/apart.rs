@@ -14,26 +14,21 @@ use std::fs::File;
 use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
+use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use nix::sched::{CloneFlags, setns, unshare};
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
 use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::api::Api;
-use crate::cluster::{GREETING_HZ, MUSIC_HZ, node_number, spawn, wait_for_line};
-use crate::poll::{eventually, within_time};
+use crate::cluster::{GREETING_HZ, MUSIC_HZ, node_number};
+use crate::poll::{DEADLINE, eventually};
+use crate::process::{Process, run_to_completion, use_production_leases};
 use crate::programs::ip;
 use crate::{programs, tone};
 
-/// After this time all nodes serve, even on a busy machine.
-const START_MAX: Duration = Duration::from_secs(90);
-/// The time a node may take to end.
-const STOP_MAX: Duration = Duration::from_secs(15);
 /// Nodes, by number from 1, unless a test says otherwise.
 const NODES: u8 = 3;
 /// Host parts of the phones' addresses: the first, or others that a test cuts off from some
@@ -49,7 +44,7 @@ const PREFIX: &str = "strowger-apart-";
 pub struct Apart {
     folder: TempDir,
     name: String,
-    nodes: Vec<Option<Child>>,
+    nodes: Vec<Option<Process>>,
     /// The id of the node on each machine. At first it is the machine's number.
     ids: Vec<u64>,
     /// The folder of the programs on each machine.
@@ -116,6 +111,8 @@ impl Apart {
 
     /// A cluster that has no network and no node files yet.
     pub(crate) fn new(folder_of_programs: &Path, nodes: u8, address_of: fn(u8) -> IpAddr) -> Self {
+        // These clusters exist for network faults.
+        use_production_leases();
         Self {
             folder: tempfile::tempdir().expect("a temporary folder"),
             name: cluster_name(),
@@ -174,7 +171,7 @@ impl Apart {
 
     fn apply(&self, site: &Path) {
         let site = site.to_str().expect("plain ASCII");
-        eventually(START_MAX, "the site is in force", || {
+        eventually(DEADLINE, "the site is in force", || {
             let (code, _, err) = self.command(&["site", "apply", site]);
             if code != 0 {
                 println!("site apply: {err}");
@@ -186,7 +183,7 @@ impl Apart {
     /// Waits until every running node holds its own address, after all address changes that had to
     /// be tried.
     pub fn wait_at_home(&self) {
-        eventually(START_MAX, "each node holds its own address", || {
+        eventually(DEADLINE, "each node holds its own address", || {
             let nodes = self.any_api().list("/v1/nodes")?;
             let mut at_home = self.running().map(|number| {
                 let own = service(number).ip().to_string();
@@ -214,9 +211,11 @@ impl Apart {
 
     /// The process id of a running node.
     pub fn process(&self, number: u8) -> u32 {
-        let child = self.nodes[at(number)].as_ref();
-        // `ip netns exec` becomes the program it starts.
-        child.expect("the node runs").id()
+        self.node(number).pid().as_raw().cast_unsigned()
+    }
+
+    fn node(&self, number: u8) -> &Process {
+        self.nodes[at(number)].as_ref().expect("the node runs")
     }
 
     fn namespace(&self, number: u8) -> String {
@@ -229,7 +228,7 @@ impl Apart {
         self.wait_at_home();
         for number in self.numbers() {
             let api = self.api(number);
-            eventually(START_MAX, "every node has caught up", || {
+            eventually(DEADLINE, "every node has caught up", || {
                 let ready = api.get("/health/ready").ok()?;
                 (ready.status == 200).then_some(())
             });
@@ -300,11 +299,7 @@ impl Apart {
     /// Starts a node that is expected to end by itself. Returns the exit code (124 if it did not
     /// end in time), stdout and stderr.
     pub fn run_to_its_end(&self, number: u8) -> (i32, String, String) {
-        let run = self.daemon_command(number, &["run"]);
-        let mut command = Command::new("timeout");
-        command.args(["--kill-after=5", "60"]);
-        command.arg(run.get_program()).args(run.get_args());
-        programs::run(&mut command)
+        run_to_completion(&self.daemon_command(number, &["run"]))
     }
 
     /// Starts a node on its data and waits until it serves.
@@ -315,25 +310,18 @@ impl Apart {
     /// Starts nodes with their data and waits until all serve. One alone might have to wait for a
     /// majority.
     pub fn run_all(&mut self, numbers: &[u8]) {
-        let mut started = Vec::new();
         for number in numbers {
-            let (child, lines) = spawn(self.daemon_command(*number, &["run"]));
-            self.nodes[at(*number)] = Some(child);
-            started.push((number, lines));
+            self.start_again(*number);
         }
-        for (number, lines) in started {
-            wait_for_line(&lines, |line| {
-                let ready = format!("ready node={}", self.id(*number));
-                line.starts_with(&ready).then_some(())
-            })
-            .unwrap_or_else(|seen| panic!("node {number} was not ready; it said {seen:?}"));
+        for number in numbers {
+            self.node(*number).wait_ready(self.id(*number));
         }
     }
 
     /// Removes a dead node from the cluster, and lets a new one join on the same machine.
     pub fn replace(&mut self, number: u8) {
         let name = self.id(number).to_string();
-        eventually(START_MAX, "the dead node is removed", || {
+        eventually(DEADLINE, "the dead node is removed", || {
             let (code, _, err) = self.command(&["node", "remove", &name]);
             if code != 0 {
                 println!("node remove: {}", err.trim());
@@ -350,7 +338,7 @@ impl Apart {
     }
 
     fn take_in(&mut self, number: u8) {
-        let invitation = eventually(START_MAX, "an invitation", || {
+        let invitation = eventually(DEADLINE, "an invitation", || {
             let (code, out, _) = self.command(&["node", "invite"]);
             (code == 0).then(|| out.trim().to_owned())
         });
@@ -368,12 +356,7 @@ impl Apart {
 
     /// Kills a node with SIGKILL. The kernel of its machine goes on relaying its talks for a moment. Returns the time.
     pub fn kill_process(&mut self, number: u8) -> Instant {
-        let mut child = self.nodes[at(number)].take().expect("the node runs");
-        // `setpriv` and `ip netns exec` become the program they start.
-        kill(pid_of(&child), Signal::SIGKILL).expect("the node runs");
-        let moment = Instant::now();
-        child.wait().expect("our own child can be waited for");
-        moment
+        self.nodes[at(number)].take().expect("the node runs").kill()
     }
 
     /// Runs an operators' command; exit code, stdout, stderr.
@@ -433,7 +416,7 @@ impl Apart {
 
     /// The node that leads.
     pub fn leader(&self) -> u8 {
-        eventually(START_MAX, "there is a leader", || {
+        eventually(DEADLINE, "there is a leader", || {
             let nodes = self.any_api().list("/v1/nodes")?;
             let leads = nodes.iter().find(|node| node["role"] == "leader")?;
             self.machine(node_number(&leads["id"])?)
@@ -460,17 +443,7 @@ impl Apart {
 
 impl Drop for Apart {
     fn drop(&mut self) {
-        for child in self.nodes.iter_mut().flatten() {
-            let _ = kill(pid_of(child), Signal::SIGTERM);
-            // A stopped process gets no signal before this.
-            let _ = kill(pid_of(child), Signal::SIGCONT);
-        }
-        for child in self.nodes.iter_mut().flatten() {
-            if within_time(STOP_MAX, || child.try_wait().ok().flatten()).is_none() {
-                let _ = child.kill();
-                let _ = child.wait();
-            }
-        }
+        self.nodes.fill_with(|| None);
         if std::thread::panicking() && std::env::var_os("STROWGER_KEEP").is_some() {
             self.folder.disable_cleanup(true);
             eprintln!("kept: {}", self.folder.path().display());
@@ -515,10 +488,6 @@ pub(crate) fn clear_up() {
             let _ = ip(&format!("netns delete {name}"));
         }
     }
-}
-
-fn pid_of(child: &Child) -> Pid {
-    Pid::from_raw(i32::try_from(child.id()).expect("a pid fits"))
 }
 
 /// Moves the calling thread into a new network namespace.

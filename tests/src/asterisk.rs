@@ -2,16 +2,12 @@
 
 use std::fs::File;
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::poll::within_time;
+use crate::poll::{DEADLINE, within_time};
 use crate::programs;
 use crate::unpacked::Unpacked;
-
-/// After this time it has started, even on a busy machine.
-const START_MAX: Duration = Duration::from_secs(30);
 
 /// The modules that an exchange with phones, trunks and queues needs. Others want files of their own.
 const MODULES: &[&str] = &[
@@ -107,7 +103,7 @@ impl Asterisk {
             let said = asterisk.command("core waitfullybooted");
             said.contains("fully booted").then_some(())
         };
-        let booted = within_time(START_MAX, booted).is_some();
+        let booted = within_time(DEADLINE, booted).is_some();
         assert!(booted, "Asterisk does not start: {}", asterisk.log());
         asterisk
     }

@@ -4,14 +4,11 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::poll::eventually;
-
-const START_TIMEOUT: Duration = Duration::from_secs(30);
+use crate::poll::{DEADLINE, eventually};
 
 /// The packets that arrived at one port of a phone.
 pub struct Stream {
@@ -44,7 +41,7 @@ impl RtpCapture {
             .stderr(Stdio::null())
             .spawn()
             .expect("dumpcap (Debian package wireshark-common) is installed");
-        eventually(START_TIMEOUT, "the capture begins", || {
+        eventually(DEADLINE, "the capture begins", || {
             let written = file.metadata().is_ok_and(|file| file.len() > 0);
             written.then_some(())
         });

@@ -10,13 +10,11 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::netstring;
-use crate::poll::{eventually, within_time};
+use crate::poll::{DEADLINE, eventually, within_time};
 use crate::tone;
 
 /// The folder in which Debian installs the modules.
 const MODULES: &str = "/usr/lib/baresip/modules";
-/// After this time it runs, even on a busy machine.
-const START_MAX: Duration = Duration::from_secs(10);
 /// Seconds of tone that it can play in one call.
 const TONE_S: u32 = 120;
 
@@ -81,7 +79,7 @@ impl Baresip {
             .stderr(log)
             .spawn()
             .unwrap_or_else(|error| panic!("baresip (Debian package baresip-core): {error}"));
-        let control = within_time(START_MAX, || {
+        let control = within_time(DEADLINE, || {
             TcpStream::connect((account.address, control_port)).ok()
         });
         let Some(control) = control else {

@@ -2,7 +2,7 @@
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -11,16 +11,14 @@ use tokio_tungstenite::tungstenite::handshake::server::{Request, Response};
 use tokio_tungstenite::tungstenite::http::HeaderMap;
 use tokio_tungstenite::tungstenite::{Message, WebSocket, accept_hdr};
 
-use crate::poll::eventually;
+use crate::poll::{DEADLINE, eventually};
 use crate::{g711, tone};
-
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The next TCP connection of a node.
 pub fn incoming(listener: &TcpListener) -> TcpStream {
     listener.set_nonblocking(true).expect("a socket");
-    let (stream, _) = eventually(TIMEOUT, "a node connects", || listener.accept().ok());
-    stream.set_read_timeout(Some(TIMEOUT)).expect("a socket");
+    let (stream, _) = eventually(DEADLINE, "a node connects", || listener.accept().ok());
+    stream.set_read_timeout(Some(DEADLINE)).expect("a socket");
     stream.set_nodelay(true).expect("a socket");
     stream
 }
@@ -93,7 +91,7 @@ impl<S: Read + Write> Bot<S> {
                 return message[event].take();
             }
             assert!(
-                message["event"] == "media" && began.elapsed() < TIMEOUT,
+                message["event"] == "media" && began.elapsed() < DEADLINE,
                 "no {event}: {message}"
             );
         }
@@ -101,7 +99,7 @@ impl<S: Read + Write> Bot<S> {
 
     /// Reads until 400 ms of a track are a tone, or pure silence for `None`.
     pub fn hears(&mut self, track: &str, hz: Option<u32>) {
-        eventually(TIMEOUT, &format!("{hz:?} Hz on {track}"), || {
+        eventually(DEADLINE, &format!("{hz:?} Hz on {track}"), || {
             let frames = std::iter::repeat_with(|| self.until("media"))
                 .filter(|media| media["track"] == track);
             let samples: Vec<i16> = frames

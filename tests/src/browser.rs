@@ -16,11 +16,8 @@ use tempfile::TempDir;
 use tokio_tungstenite::tungstenite::stream::MaybeTlsStream;
 use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
 
-use crate::poll::{eventually, within_time};
+use crate::poll::{DEADLINE, eventually, within_time};
 use crate::programs;
-
-/// A busy machine takes some seconds to start a browser.
-const START_MAX: Duration = Duration::from_secs(60);
 
 /// Scrolls to an element and returns its centre, unless something covers it.
 const LOCATE: &str = "(element) => {
@@ -136,7 +133,7 @@ impl Browser {
             .spawn()
             .expect("installed by packaging/setup.sh");
         let port = profile.path().join("DevToolsActivePort");
-        let page = eventually(START_MAX, "the browser has a page", || {
+        let page = eventually(DEADLINE, "the browser has a page", || {
             let text = std::fs::read_to_string(&port).ok()?;
             let url = format!("http://127.0.0.1:{}/json/list", text.lines().next()?);
             let text = ureq::get(&url).call().ok()?.body_mut().read_to_string();
@@ -173,7 +170,7 @@ impl Browser {
     /// Waits for a popup or cross-site frame whose URL contains `part`.
     #[must_use]
     pub fn target(&mut self, part: &str) -> Self {
-        let id = eventually(START_MAX, part, || {
+        let id = eventually(DEADLINE, part, || {
             let targets = self.ask("Target.getTargets", &json!({}));
             let mut targets = targets["targetInfos"].as_array()?.iter();
             let found =
@@ -210,7 +207,7 @@ impl Browser {
     /// Opens an address.
     pub fn open(&mut self, url: &str) {
         // Chromium aborts its requests when an interface changes, as in a new network namespace.
-        eventually(START_MAX, "the network is stable", || {
+        eventually(DEADLINE, "the network is stable", || {
             let result = self.ask("Page.navigate", &json!({"url": url}));
             let error = result["errorText"].as_str().unwrap_or_default();
             (!error.ends_with("_CHANGED")).then_some(())
@@ -222,7 +219,7 @@ impl Browser {
         // Reports a `beforeunload` prompt, which `ask` accepts.
         self.ask("Page.enable", &json!({}));
         self.run("window.isStale = true; location.reload()");
-        eventually(START_MAX, "the page has reloaded", || {
+        eventually(DEADLINE, "the page has reloaded", || {
             (self.run("!window.isStale") == true).then_some(())
         });
     }
@@ -271,9 +268,7 @@ impl Browser {
     /// Clicks an element with the mouse, once it is visible and uncovered.
     pub fn click(&mut self, selector: &str) {
         let script = format!("({LOCATE})({})", element(selector));
-        let point = within_time(START_MAX, || {
-            Some(self.run(&script)).filter(Value::is_array)
-        });
+        let point = within_time(DEADLINE, || Some(self.run(&script)).filter(Value::is_array));
         let point = point.unwrap_or_else(|| panic!("cannot click {selector}:\n{}", self.text()));
         for kind in ["mousePressed", "mouseReleased"] {
             let params = json!({"type": kind, "x": point[0], "y": point[1], "button": "left", "clickCount": 1});

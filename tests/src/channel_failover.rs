@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::api::Api;
 use crate::cluster::Cluster;
-use crate::poll::{eventually, within_time};
+use crate::poll::{DEADLINE, eventually, within_time};
 
 /// Messages in each direction.
 pub const MESSAGES: usize = 1_000;
@@ -18,7 +18,6 @@ pub const CUSTOMERS: usize = 20;
 const PHASE: usize = 80;
 /// Spreads the traffic, so that connectors take over while it lasts.
 const PACE: Duration = Duration::from_millis(40);
-const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The far end of a channel.
 pub trait Remote: Send {
@@ -45,7 +44,7 @@ pub fn run(cluster: &mut Cluster, channel: &str, mut remote: impl Remote) {
         }
     });
     let mut stored = Vec::new();
-    within_time(TIMEOUT, || {
+    within_time(4 * DEADLINE, || {
         std::thread::sleep(Duration::from_secs(1));
         stored = messages(&nodes[0], channel)?;
         stored.retain(|message| message["sender"] != "automatic");
@@ -106,16 +105,16 @@ fn exchange(nodes: &[Api], channel: &str, remote: &mut impl Remote, phase_ended:
     let mut ids = Vec::new();
     for n in 0..MESSAGES {
         let question = format!("question {n}");
-        eventually(TIMEOUT, &question, || remote.send(n, &question).ok());
+        eventually(4 * DEADLINE, &question, || remote.send(n, &question).ok());
         if n < CUSTOMERS {
-            ids = eventually(TIMEOUT, "each customer has a conversation", || {
+            ids = eventually(4 * DEADLINE, "each customer has a conversation", || {
                 conversations(&nodes[0], channel).filter(|ids| ids.len() > n)
             });
         }
         let path = format!("/v1/interactions/{}/messages", ids[n % ids.len()]);
         let reply = json!({"id": format!("reply-{n}"), "text": format!("reply {n}")});
         let mut rotation = nodes.iter().cycle().skip(n % nodes.len());
-        eventually(TIMEOUT, &path, || {
+        eventually(4 * DEADLINE, &path, || {
             let response = rotation.next()?.post(&path, &reply).ok()?;
             assert!(!(400..500).contains(&response.status), "{}", response.text);
             (response.status < 300).then_some(())

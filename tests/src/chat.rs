@@ -1,13 +1,12 @@
 //! A web chat visitor that speaks the documented WebSocket protocol.
 
 use std::net::TcpStream;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
+use crate::poll::DEADLINE;
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{Message, WebSocket, client};
-
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A visitor of the site's only chat. It does not deduplicate, so it shows what the server repeats.
 pub struct Visitor {
@@ -43,7 +42,7 @@ impl Visitor {
         let address = base.strip_prefix("http://")?;
         let stream = TcpStream::connect(address).ok()?;
         stream
-            .set_read_timeout(Some(TIMEOUT))
+            .set_read_timeout(Some(DEADLINE))
             .and(stream.set_nodelay(true))
             .ok()?;
         let config = WebSocketConfig::default().read_buffer_size(4_096);
@@ -94,7 +93,7 @@ impl Visitor {
     /// Reads up to a matching frame. `None` on a timeout or a lost connection.
     pub fn read_until(&mut self, matches: impl Fn(&Value) -> bool) -> Option<Value> {
         let began = Instant::now();
-        while began.elapsed() < TIMEOUT {
+        while began.elapsed() < DEADLINE {
             let frame: Value =
                 serde_json::from_slice(&self.socket.as_mut()?.read().ok()?.into_data()).ok()?;
             if frame["type"] == "message" {

@@ -5,12 +5,10 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
-use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{Receiver, channel};
-use std::time::{Duration, Instant};
+use std::process::Command;
+use std::time::Instant;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -19,15 +17,11 @@ use tempfile::TempDir;
 
 use crate::api::Api;
 use crate::network::Network;
-use crate::poll::{eventually, within_time};
-use crate::programs;
+use crate::poll::{DEADLINE, eventually};
+use crate::process::{Process, run_to_completion, wait_gone};
 use crate::tone;
 use crate::usage;
-
-/// After this time all nodes serve, even on a busy machine.
-const START_MAX: Duration = Duration::from_secs(90);
-/// The demo promises to end within 10 s after SIGTERM. After this time it is killed.
-const STOP_MAX: Duration = Duration::from_secs(15);
+use crate::{daemon, programs};
 
 /// The tone of the greeting in the test sites.
 pub const GREETING_HZ: u32 = 350;
@@ -37,8 +31,8 @@ pub const MUSIC_HZ: u32 = 480;
 /// A running demo cluster.
 pub struct Cluster {
     folder: TempDir,
-    demo: Child,
-    restarted: BTreeMap<u64, Child>,
+    demo: Process,
+    restarted: BTreeMap<u64, Process>,
     ready: Ready,
     token: String,
     _network: Network,
@@ -192,9 +186,15 @@ impl Cluster {
         Self::launch(network, folder, &flags, daemon)
     }
 
-    fn launch(network: Network, folder: TempDir, flags: &[&OsStr], daemon: Command) -> Self {
+    fn launch(network: Network, folder: TempDir, flags: &[&OsStr], mut daemon: Command) -> Self {
         let dir = folder.path().join("demo");
-        let (demo, ready) = spawn_demo(&dir, flags, daemon);
+        let demo = Process::spawn(
+            daemon
+                .args(["demo", "--headless", "--dir"])
+                .arg(&dir)
+                .args(flags),
+        );
+        let ready = demo.wait_for_line("the demo is ready", parse_ready);
         let token = std::fs::read_to_string(dir.join("admin.token"))
             .expect("the demo writes admin.token before it is ready");
         Self {
@@ -254,7 +254,7 @@ impl Cluster {
 
     /// The interface of any node that answers.
     pub fn any_api(&self) -> Api {
-        eventually(Duration::from_secs(10), "a node answers", || {
+        eventually(DEADLINE, "a node answers", || {
             self.apis().into_iter().find(|api| {
                 api.get("/health/live")
                     .is_ok_and(|answer| answer.status == 200)
@@ -341,9 +341,7 @@ impl Cluster {
     pub fn kill_process(&mut self, number: u64) -> Instant {
         kill(self.pid(number), Signal::SIGKILL).expect("the node runs");
         let moment = Instant::now();
-        if let Some(mut child) = self.restarted.remove(&number) {
-            child.wait().expect("a killed child can be waited for");
-        }
+        self.restarted.remove(&number);
         moment
     }
 
@@ -360,14 +358,9 @@ impl Cluster {
         environment: &[(&str, &str)],
     ) -> (i32, String, String) {
         wait_gone(self.pid(number));
-        let mut command = Command::new("timeout");
-        command.args(["--kill-after=5", "60"]);
-        command.arg(programs::path("strowgerd"));
-        command
-            .arg("run")
-            .arg("--config")
-            .arg(self.node_file(number));
-        programs::run(command.envs(environment.iter().copied()))
+        run_to_completion(
+            daemon::command("run", &self.node_file(number)).envs(environment.iter().copied()),
+        )
     }
 
     /// The path of a node file.
@@ -379,10 +372,8 @@ impl Cluster {
     pub fn end(&mut self, number: u64) {
         let pid = self.pid(number);
         kill(pid, Signal::SIGTERM).expect("the node runs");
-        if let Some(mut child) = self.restarted.remove(&number) {
-            child.wait().expect("our own child can be waited for");
-        }
         wait_gone(pid);
+        self.restarted.remove(&number);
     }
 
     /// Starts a dead node with its data and waits until it serves.
@@ -392,13 +383,13 @@ impl Cluster {
 
     /// Starts a dead node with its data. Without a majority it does not serve yet.
     pub fn restart_alone(&mut self, number: u64) {
-        drop(self.start_again(number, &[]));
+        self.start_again(number, &[]);
     }
 
     /// The same with these variables in its environment.
     pub fn restart_with(&mut self, number: u64, environment: &[(&str, &str)]) {
-        let lines = self.start_again(number, environment);
-        self.wait_ready(number, &lines);
+        self.start_again(number, environment);
+        self.restarted[&number].wait_ready(number);
     }
 
     /// Starts all nodes, which must be dead, with their data, and waits until each serves. One
@@ -409,38 +400,25 @@ impl Cluster {
 
     /// The same with an environment for each node.
     pub fn restart_each_with<'e>(&mut self, environment: impl Fn(u64) -> &'e [(&'e str, &'e str)]) {
-        let started: Vec<_> = (1..=self.ready.nodes)
-            .map(|number| (number, self.start_again(number, environment(number))))
-            .collect();
-        for (number, lines) in started {
-            self.wait_ready(number, &lines);
+        for number in 1..=self.ready.nodes {
+            self.start_again(number, environment(number));
+        }
+        for (number, node) in &self.restarted {
+            node.wait_ready(*number);
         }
     }
 
-    fn start_again(&mut self, number: u64, environment: &[(&str, &str)]) -> Receiver<String> {
+    fn start_again(&mut self, number: u64, environment: &[(&str, &str)]) {
         wait_gone(self.pid(number));
-        let mut command = programs::strowgerd();
-        command
-            .arg("run")
-            .arg("--config")
-            .arg(self.node_file(number));
-        command.envs(environment.iter().copied());
-        let (child, lines) = spawn(command);
-        self.restarted.insert(number, child);
-        lines
-    }
-
-    fn wait_ready(&self, number: u64, lines: &Receiver<String>) {
-        wait_for_line(lines, |line| {
-            line.starts_with(&format!("ready node={number}"))
-                .then_some(())
-        })
-        .unwrap_or_else(|seen| panic!("node {number} was not ready again; it said {seen:?}"));
+        let node = Process::spawn(
+            daemon::command("run", &self.node_file(number)).envs(environment.iter().copied()),
+        );
+        self.restarted.insert(number, node);
     }
 
     /// The leader, according to the running nodes.
     pub fn leader(&self) -> u64 {
-        eventually(Duration::from_secs(10), "there is a leader", || {
+        eventually(DEADLINE, "there is a leader", || {
             self.apis().iter().find_map(|api| {
                 api.list("/v1/nodes")?
                     .iter()
@@ -453,7 +431,7 @@ impl Cluster {
     /// The node that holds a service address.
     pub fn holder(&self, address: SocketAddr) -> u64 {
         let wanted = address.ip().to_string();
-        eventually(Duration::from_secs(10), "the address has a holder", || {
+        eventually(DEADLINE, "the address has a holder", || {
             self.any_api().list("/v1/nodes")?.iter().find_map(|node| {
                 let held = node["service_addresses"].as_array()?;
                 let holds = held.iter().any(|held| {
@@ -481,30 +459,19 @@ impl Cluster {
             .collect()
     }
 
-    /// Stops the cluster as an operator would. Returns the demo's exit code and how long it took.
-    pub fn stop(&mut self) -> (Option<i32>, Duration) {
-        let began = Instant::now();
-        let pid = Pid::from_raw(i32::try_from(self.demo.id()).expect("a pid fits"));
-        if self.demo.try_wait().ok().flatten().is_none() {
-            kill(pid, Signal::SIGTERM).expect("the demo runs");
+    /// Stops the cluster as an operator would. Returns the demo's exit code.
+    pub fn stop(&mut self) -> Option<i32> {
+        let code = self.demo.terminate();
+        for mut node in std::mem::take(&mut self.restarted).into_values() {
+            node.terminate();
         }
-        let status = within_time(STOP_MAX, || {
-            self.demo
-                .try_wait()
-                .expect("our own child can be waited for")
-        });
-        for child in self.restarted.values_mut() {
-            let _ = kill(
-                Pid::from_raw(i32::try_from(child.id()).expect("a pid fits")),
-                Signal::SIGTERM,
-            );
-            if within_time(STOP_MAX, || child.try_wait().ok().flatten()).is_none() {
-                let _ = child.kill();
-                let _ = child.wait();
-            }
-        }
-        self.restarted.clear();
-        (status.and_then(|status| status.code()), began.elapsed())
+        code
+    }
+
+    /// True for a node of this cluster. The number in a pid file may have been reused.
+    fn owns(&self, pid: Pid) -> bool {
+        let words = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+        String::from_utf8_lossy(&words).contains(&*self.dir().to_string_lossy())
     }
 
     fn print_trouble(&self) {
@@ -532,21 +499,21 @@ impl Drop for Cluster {
         if std::thread::panicking() {
             self.print_trouble();
         }
-        let (code, _) = self.stop();
-        if code.is_none() {
-            // Kill the processes that SIGTERM did not end, by their pid files.
-            for number in 1..=self.ready.nodes {
-                let path = self.dir().join(format!("n{number}/pid"));
-                let pid = std::fs::read_to_string(path)
-                    .ok()
-                    .and_then(|t| t.trim().parse().ok());
-                if let Some(pid) = pid.filter(|&pid: &i32| is_ours(pid)) {
-                    let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
-                }
-            }
-            let _ = self.demo.kill();
-            let _ = self.demo.wait();
+        // A graceful stop would take seconds.
+        self.restarted.clear();
+        let pid_file =
+            |number| std::fs::read_to_string(self.dir().join(format!("n{number}/pid"))).ok();
+        let pids =
+            (1..=self.ready.nodes).filter_map(|number| pid_file(number)?.trim().parse().ok());
+        let running: Vec<Pid> = pids
+            .map(Pid::from_raw)
+            .filter(|pid| self.owns(*pid))
+            .collect();
+        for pid in &running {
+            let _ = kill(*pid, Signal::SIGKILL);
         }
+        self.demo.terminate();
+        running.into_iter().for_each(wait_gone);
         if std::thread::panicking() && std::env::var_os("STROWGER_KEEP").is_some() {
             self.folder.disable_cleanup(true);
             eprintln!("kept: {}", self.folder.path().display());
@@ -554,101 +521,10 @@ impl Drop for Cluster {
     }
 }
 
-/// Waits until a process has released everything.
-pub(crate) fn wait_gone(pid: Pid) {
-    let gone = || is_gone(pid).then_some(());
-    eventually(STOP_MAX, "the node's process is gone", gone);
-}
-
-/// True if a process has released everything: it is gone, or it is a zombie whose last thread
-/// has ended (the demo may not have waited for it yet).
-pub fn is_gone(pid: Pid) -> bool {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    let threads = std::fs::read_dir(format!("/proc/{pid}/task")).map_or(0, Iterator::count);
-    stat.is_empty() || (stat.contains(") Z ") && threads <= 1)
-}
-
-/// True if a process is one of our daemons. Its number may have been reused for another
-/// program.
-fn is_ours(pid: i32) -> bool {
-    std::fs::read(format!("/proc/{pid}/cmdline"))
-        .is_ok_and(|line| String::from_utf8_lossy(&line).contains("strowgerd"))
-}
-
 /// The number in a node's id (`1`, `"1"` or `"node_1"`).
 pub fn node_number(id: &Value) -> Option<u64> {
     id.as_u64()
         .or_else(|| id.as_str()?.rsplit('_').next()?.parse().ok())
-}
-
-fn spawn_demo(dir: &Path, flags: &[&OsStr], mut command: Command) -> (Child, Ready) {
-    command
-        .args(["demo", "--headless", "--dir"])
-        .arg(dir)
-        .args(flags);
-    let (mut child, lines) = spawn(command);
-    match wait_for_line(&lines, parse_ready) {
-        Ok(ready) => (child, ready),
-        Err(seen) => {
-            let _ = kill(
-                Pid::from_raw(i32::try_from(child.id()).expect("a pid fits")),
-                Signal::SIGTERM,
-            );
-            let _ = within_time(STOP_MAX, || child.try_wait().ok().flatten());
-            panic!("the demo was not ready; it said {seen:?}")
-        }
-    }
-}
-
-/// Starts a daemon that dies with the test program, in any case (`setpriv`).
-pub fn spawn(command: Command) -> (Child, Receiver<String>) {
-    let mut wrapped = Command::new("setpriv");
-    wrapped
-        .args(["--pdeathsig", "TERM"])
-        .arg(command.get_program())
-        .args(command.get_args())
-        .envs(
-            command
-                .get_envs()
-                .filter_map(|(name, value)| Some((name, value?))),
-        )
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
-    let mut child = wrapped
-        .spawn()
-        .expect("setpriv and the daemon can be started");
-    let (sender, lines) = channel();
-    let out = child.stdout.take().expect("piped above");
-    let err = child.stderr.take().expect("piped above");
-    let errors = sender.clone();
-    std::thread::spawn(move || {
-        for line in BufReader::new(out).lines().map_while(Result::ok) {
-            // The receiver is dropped once the daemon is ready; then the output is only discarded.
-            let _ = sender.send(line);
-        }
-    });
-    std::thread::spawn(move || {
-        for line in BufReader::new(err).lines().map_while(Result::ok) {
-            let _ = errors.send(line);
-        }
-    });
-    (child, lines)
-}
-
-pub(crate) fn wait_for_line<T>(
-    lines: &Receiver<String>,
-    fits: impl Fn(&str) -> Option<T>,
-) -> Result<T, Vec<String>> {
-    let deadline = Instant::now() + START_MAX;
-    let mut seen = Vec::new();
-    while let Ok(line) = lines.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
-        if let Some(found) = fits(&line) {
-            return Ok(found);
-        }
-        seen.push(line);
-    }
-    Err(seen)
 }
 
 fn copy_folder(from: &Path, to: &Path) {

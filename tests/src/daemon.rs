@@ -1,18 +1,18 @@
 //! A node started with its node file, without a demonstration.
 
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
+use std::process::Command;
 
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 
 use crate::api::Api;
-use crate::cluster::{spawn, wait_for_line};
+use crate::process::{Process, run_to_completion};
 use crate::programs;
 
 /// A running node, killed when dropped.
 pub struct Daemon {
-    child: Child,
+    process: Process,
     number: u64,
     file: PathBuf,
 }
@@ -33,11 +33,14 @@ pub fn node_file(folder: &Path, number: u64) -> PathBuf {
 
 /// Runs a subcommand of the daemon with a node file. Returns exit code, stdout and stderr.
 pub fn verb(verb: &str, file: &Path, rest: &[&str]) -> (i32, String, String) {
-    let mut command = Command::new("timeout");
-    command.args(["--kill-after=5", "120"]);
-    command.arg(programs::path("strowgerd"));
-    command.arg(verb).arg("--config").arg(file).args(rest);
-    programs::run(&mut command)
+    run_to_completion(command(verb, file).args(rest))
+}
+
+/// A subcommand of the daemon with a node file.
+pub fn command(verb: &str, file: &Path) -> Command {
+    let mut command = programs::strowgerd();
+    command.arg(verb).arg("--config").arg(file);
+    command
 }
 
 impl Daemon {
@@ -55,27 +58,11 @@ impl Daemon {
 
     /// The same by this copy of the daemon.
     pub fn run_by(mut command: Command, file: &Path, number: u64) -> Self {
-        command.arg("run").arg("--config").arg(file);
-        let (child, lines) = spawn(command);
-        let daemon = Self {
-            child,
-            number,
-            file: file.to_owned(),
-        };
-        let ready = format!("ready node={number} ");
-        wait_for_line(&lines, |line| line.starts_with(&ready).then_some(()))
-            .unwrap_or_else(|seen| panic!("node {number} was not ready; it said {seen:?}"));
-        daemon
-    }
-
-    /// Starts the node of `file` without waiting: it may never get ready.
-    pub fn try_run(file: &Path) -> Self {
-        let mut command = programs::strowgerd();
-        command.arg("run").arg("--config").arg(file);
-        let (child, _) = spawn(command);
+        let process = Process::spawn(command.arg("run").arg("--config").arg(file));
+        process.wait_ready(number);
         Self {
-            child,
-            number: 0,
+            process,
+            number,
             file: file.to_owned(),
         }
     }
@@ -92,12 +79,12 @@ impl Daemon {
 
     /// Sends it a signal.
     pub fn signal(&self, signal: Signal) {
-        kill(self.pid(), signal).expect("it runs");
+        self.process.signal(signal);
     }
 
     /// Its process id.
     pub fn pid(&self) -> Pid {
-        Pid::from_raw(i32::try_from(self.child.id()).expect("a pid fits"))
+        self.process.pid()
     }
 
     /// Its memory in KiB, by its name in the status that the kernel gives, such as `VmRSS`.
@@ -110,14 +97,6 @@ impl Daemon {
 
     /// Ends it with SIGTERM. Returns the exit code.
     pub fn end(mut self) -> Option<i32> {
-        self.signal(Signal::SIGTERM);
-        self.child.wait().expect("our own child").code()
-    }
-}
-
-impl Drop for Daemon {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.process.terminate()
     }
 }

@@ -8,18 +8,15 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-use crate::poll::eventually;
+use crate::poll::{DEADLINE, eventually};
 use crate::ports::free_port;
 use crate::programs;
 
-/// A busy machine takes some seconds to start a server.
-const START_MAX: Duration = Duration::from_secs(60);
 /// The user and group `nobody` of Debian.
 const NOBODY: u32 = 65_534;
 /// Debian has it in no folder of an ordinary user's programs.
@@ -162,7 +159,7 @@ impl Databases {
         if self.path("mariadb").exists() {
             self.spawn(mariadb, Signal::SIGTERM);
         }
-        eventually(START_MAX, "PostgreSQL can be asked", || {
+        eventually(DEADLINE, "PostgreSQL can be asked", || {
             let (code, ..) = programs::run(&mut self.client("pg_isready"));
             (code == 0).then_some(())
         });

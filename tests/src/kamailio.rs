@@ -9,12 +9,10 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::poll::within_time;
+use crate::poll::{DEADLINE, within_time};
 use crate::programs;
 use crate::unpacked::Unpacked;
 
-/// After this time it has started, even on a busy machine.
-const START_MAX: Duration = Duration::from_secs(20);
 /// After this time all its processes have ended.
 const END_MAX: Duration = Duration::from_secs(10);
 
@@ -61,7 +59,7 @@ impl Kamailio {
             log: folder.join("log"),
             child,
         };
-        let started = within_time(START_MAX, || TcpStream::connect(listens).ok());
+        let started = within_time(DEADLINE, || TcpStream::connect(listens).ok());
         assert!(
             started.is_some(),
             "Kamailio does not start: {}",

@@ -21,7 +21,7 @@ use crate::phone::Login;
 use crate::phone::message::{
     Algorithm, Message, audio_of, authorization, description, response_to, uri_of,
 };
-use crate::poll::eventually;
+use crate::poll::{DEADLINE, eventually};
 use crate::rtp::with_crypto;
 
 /// The demonstration trusts this address, so that it may send as much as many hosts.
@@ -33,8 +33,6 @@ const RTP: SocketAddr = SocketAddr::new(HOST, 5_200);
 const TOGETHER: usize = 20;
 /// A request without a final response is repeated after this time.
 const T1: Duration = Duration::from_millis(500);
-/// After this time things have happened, even on a busy machine.
-const SOON: Duration = Duration::from_secs(32);
 
 /// A call that is to be made.
 #[derive(Clone, Debug)]
@@ -98,7 +96,7 @@ impl LightTalks {
             talks.register(some);
             talks.connect(some.iter().map(|pair| invite(pair, options)));
         }
-        eventually(SOON, "every end is heard", || {
+        eventually(DEADLINE, "every end is heard", || {
             std::thread::sleep(Duration::from_millis(200));
             (talks.heard().pauses_ms.len() == 2 * pairs.len()).then_some(())
         });
@@ -174,7 +172,7 @@ impl LightTalks {
                 login: None,
             }));
         }
-        eventually(SOON, "all called ends are told", || {
+        eventually(DEADLINE, "all called ends are told", || {
             (self.ended() >= self.calls.len()).then_some(())
         });
     }
@@ -198,7 +196,7 @@ impl LightTalks {
         open.values().for_each(send);
         let (mut answers, began) = (Vec::new(), Instant::now());
         while !open.is_empty() {
-            assert!(began.elapsed() < SOON, "no answer to {:?}", open.keys());
+            assert!(began.elapsed() < DEADLINE, "no answer to {:?}", open.keys());
             let Ok(response) = self.finals.recv_timeout(T1) else {
                 open.values().for_each(send);
                 continue;

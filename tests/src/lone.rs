@@ -2,14 +2,13 @@
 //! network namespace with one interface, the programs and a node file.
 
 use std::path::Path;
-use std::process::{Child, Command};
+use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-use crate::cluster::spawn;
+use crate::process::Process;
 use crate::programs::{self, ip};
 
 /// The machine's own address.
@@ -19,7 +18,7 @@ pub const OWN: &str = "192.0.2.1";
 pub struct Lone {
     folder: TempDir,
     name: String,
-    daemon: Option<Child>,
+    daemon: Option<Process>,
 }
 
 impl Lone {
@@ -76,10 +75,7 @@ impl Lone {
         let program = programs::path("strowgerd");
         let mut command = self.command(&program, &["run", "--config", &file]);
         command.envs(environment.iter().cloned());
-        let daemon = spawn(command).0;
-        let pid = pid_of(&daemon);
-        self.daemon = Some(daemon);
-        pid
+        self.daemon.insert(Process::spawn(&command)).pid()
     }
 
     /// Changes the machine's network.
@@ -104,15 +100,7 @@ impl Lone {
 
 impl Drop for Lone {
     fn drop(&mut self) {
-        if let Some(mut daemon) = self.daemon.take() {
-            let _ = kill(pid_of(&daemon), Signal::SIGTERM);
-            let _ = daemon.wait();
-        }
+        self.daemon = None;
         let _ = ip(&format!("netns delete {}", self.name));
     }
-}
-
-fn pid_of(child: &Child) -> Pid {
-    // `ip netns exec` becomes the program it starts.
-    Pid::from_raw(i32::try_from(child.id()).expect("a pid fits"))
 }

@@ -14,11 +14,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::apart::clear_up;
-use crate::poll::within_time;
+use crate::poll::{DEADLINE, within_time};
 use crate::programs::{self, ip};
 
-/// After this time a machine has started, even if others start as well.
-const START_MAX: Duration = Duration::from_secs(60);
 /// After this time the processes of a machine without power are gone.
 const END_MAX: Duration = Duration::from_secs(10);
 /// A command that takes longer is ended, in seconds.
@@ -126,7 +124,7 @@ impl Lan {
 impl Machine {
     /// Waits until its service manager has started everything.
     pub fn wait(&mut self) {
-        let started = within_time(START_MAX, || {
+        let started = within_time(DEADLINE, || {
             let ended = self.container.try_wait().ok().flatten();
             assert!(ended.is_none(), "{} ended: {ended:?}", self.name);
             self.first = first_process(&self.container)?;
@@ -137,7 +135,7 @@ impl Machine {
             started.is_some(),
             "{} has not started within {} s: {}",
             self.name,
-            START_MAX.as_secs(),
+            DEADLINE.as_secs(),
             self.trouble()
         );
     }

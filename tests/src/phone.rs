@@ -1,14 +1,17 @@
-//! A telephone for tests: registers, calls, answers, holds, and records when each thing
-//! happened.
+//! The scripted SIP user agent of the tests: it registers, calls, answers, holds, and records when each thing happened.
+//! A BLF key ([`lamp`]) and a carrier ([`carrier`]) are scripts on it.
 //!
-//! Each phone has one UDP socket and one thread. It follows RFC 3261 as far as tests need it
-//! (transactions, retransmission, digest, CANCEL, re-INVITE), and is written separately from
-//! the product's signalling, so that the two cannot share a mistake.
+//! Each phone has one socket and one thread. It follows RFC 3261 as far as tests need it (transactions, retransmission,
+//! digest, CANCEL, re-INVITE), and is written separately from the product's signalling, so that the two cannot share a
+//! mistake.
 
+pub mod carrier;
+pub mod lamp;
 pub mod message;
 
 mod calls;
 mod core;
+mod link;
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -57,6 +60,23 @@ impl Phone {
         Self {
             core: Core::start((address, 0).into(), user, login, 440),
         }
+    }
+
+    /// A phone at `address` that registers over TCP, and again whenever it has lost its connection.
+    pub fn over_tcp(address: IpAddr, server: SocketAddr, user: &str, password: &str) -> Self {
+        Self {
+            core: Core::start_tcp(address, server, Login::new(user, password)),
+        }
+    }
+
+    /// How often a phone [over TCP](Self::over_tcp) has registered.
+    pub fn registrations(&self) -> usize {
+        self.core.lock().registrations
+    }
+
+    /// `script` sees each incoming request first. If it returns a response, the phone sends that instead of its own.
+    pub fn set_script(&self, script: impl FnMut(&Message) -> Option<Message> + Send + 'static) {
+        self.core.lock().script = Some(Box::new(script));
     }
 
     /// The same phone, whose audio this thread serves for little processor time.
@@ -169,7 +189,7 @@ impl Phone {
         self.call_with_headers(server, number, &[])
     }
 
-    /// Calls `number` with extra headers in the INVITE.
+    /// Calls `number` with additional or overriding headers in the INVITE.
     pub fn call_with_headers(
         &self,
         server: SocketAddr,

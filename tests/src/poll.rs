@@ -2,6 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+/// How long a functional test waits for anything. It only bounds the time until a failure is reported, so it is
+/// generous enough for a slow, busy machine. Latencies belong in benchmarks.
+pub const DEADLINE: Duration = Duration::from_secs(90);
+
 /// How often a condition is checked.
 const STEP: Duration = Duration::from_millis(20);
 /// The longest pause between two checks.

@@ -3,17 +3,15 @@
 use std::fs::File;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 use rusty_s3::{Bucket, Credentials, S3Action, UrlStyle};
 use serde_json::json;
 
 use crate::api::Api;
-use crate::poll::eventually;
+use crate::poll::{DEADLINE, eventually};
 use crate::programs;
 
 const HOST: &str = "127.0.0.86";
-const TIMEOUT: Duration = Duration::from_secs(90);
 const SECRET: &str = "s3/secret+key";
 
 /// A running server with the bucket `calls`.
@@ -83,7 +81,7 @@ impl SeaweedFs {
                 .spawn()
                 .expect("it is installed"),
         };
-        eventually(TIMEOUT, "the bucket exists", || {
+        eventually(DEADLINE, "the bucket exists", || {
             let agent = ureq::Agent::config_builder()
                 .proxy(None)
                 .build()
@@ -130,7 +128,7 @@ impl SeaweedFs {
         let mut action = bucket.get_object(Some(&credentials), "");
         action.query_mut().insert("versions", "");
         let mut response = agent
-            .get(action.sign(TIMEOUT).as_str())
+            .get(action.sign(DEADLINE).as_str())
             .call()
             .expect("a listing");
         let listing = response.body_mut().read_to_string().expect("XML");
@@ -166,8 +164,8 @@ fn put(name: &str, subresource: &str, body: &str) {
     if !subresource.is_empty() {
         action.query_mut().insert(subresource, "");
     }
-    eventually(TIMEOUT, &format!("PUT {name}?{subresource}"), || {
-        agent.put(action.sign(TIMEOUT).as_str()).send(body).ok()
+    eventually(DEADLINE, &format!("PUT {name}?{subresource}"), || {
+        agent.put(action.sign(DEADLINE).as_str()).send(body).ok()
     });
 }
 

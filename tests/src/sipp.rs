@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use nix::unistd::Pid;
 
-use crate::cluster::is_gone;
 use crate::poll::within_time;
+use crate::process::is_gone;
 use crate::programs;
 
 /// How much of SIPp's error log is shown, in characters. The first errors say most.

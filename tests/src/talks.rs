@@ -4,10 +4,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::phone::{Call, Phone, Policy};
-use crate::poll::eventually;
+use crate::poll::{DEADLINE, eventually};
 
-/// After this time things have happened, even on a busy machine.
-const SOON: Duration = Duration::from_secs(15);
 /// Pause between two new calls: a tenth of the rate that one source may use.
 const PAUSE: Duration = Duration::from_millis(20);
 /// An end that sends audio is heard within this time.
@@ -59,12 +57,12 @@ impl Talks {
             })
             .collect();
         for call in &ends {
-            assert!(call.answered(SOON), "{:?}", call.view());
+            assert!(call.answered(DEADLINE), "{:?}", call.view());
         }
         ends.extend(device.calls());
         assert_eq!(ends.len(), 2 * calls, "each call has two ends");
         for end in &ends {
-            end.wait(SOON, |_| end.audio().counts().received > 50)
+            end.wait(DEADLINE, |_| end.audio().counts().received > 50)
                 .expect("everybody is heard");
         }
         ends.iter().for_each(|end| end.audio().reset());
@@ -106,14 +104,14 @@ impl Talks {
         let (callers, called) = self.ends.split_at(self.calls);
         callers.iter().step_by(2).for_each(Call::hang_up);
         let told = callers.iter().step_by(2).count();
-        eventually(SOON, "half of the called are told", || {
+        eventually(DEADLINE, "half of the called are told", || {
             let ended = called.iter().filter(|end| end.view().ended.is_some());
             (ended.count() == told).then_some(())
         });
         let left = called.iter().filter(|end| end.view().ended.is_none());
         left.for_each(Call::hang_up);
         for end in &self.ends {
-            end.ended(SOON).expect("every end is told");
+            end.ended(DEADLINE).expect("every end is told");
         }
     }
 }

@@ -17,14 +17,13 @@ use crate::apart::{Apart, in_namespace, isolate_thread};
 use crate::api::Api;
 use crate::audio_gap::RtpCapture;
 use crate::cluster::node_number;
-use crate::poll::eventually;
+use crate::poll::{DEADLINE, eventually};
 use crate::{browser, prerequisite, programs};
 use traffic::Traffic;
 
 const NORTH: u8 = 1;
 const SOUTH: u8 = 2;
 const WITNESS: u8 = 3;
-const TIMEOUT: Duration = Duration::from_secs(60);
 /// How long audio is captured before an event, and after the routes have converged.
 const MARGIN: Duration = Duration::from_secs(2);
 /// RTP and SRTP from the nodes, without RTCP, STUN and DTLS (RFC 7983, RFC 5761).
@@ -185,7 +184,7 @@ impl TwoSites {
 
     /// The ID and ownership epoch of each call that a building carries.
     fn calls_of(&self, building: u8) -> BTreeSet<String> {
-        let calls = eventually(TIMEOUT, "the call list", || self.api().list("/v1/calls"));
+        let calls = eventually(DEADLINE, "the call list", || self.api().list("/v1/calls"));
         let own = calls
             .iter()
             .filter(|call| node_number(&call["node"]) == Some(building.into()));
@@ -200,7 +199,7 @@ impl TwoSites {
 
     /// Restarts leaders until this building leads, and waits until every address is in its preferred zone.
     fn elect(&mut self, building: u8) {
-        eventually(2 * TIMEOUT, "the building leads", || {
+        eventually(2 * DEADLINE, "the building leads", || {
             let nodes = self.api().list("/v1/nodes")?;
             let votes = |role: &str| ["leader", "voter"].contains(&role);
             nodes

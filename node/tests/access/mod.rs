@@ -2,7 +2,6 @@
 //! trail.
 
 use std::net::IpAddr;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_api::ops::{Grant, Operation};
@@ -13,13 +12,11 @@ use strowger_core::state::command::{AuthoredCommand, CallArrived, Command, Obser
 use strowger_service::security::access_scope::AccessScope;
 use strowger_service::security::permissions::{self, Permissions};
 use strowger_telephony::signalling::auto_answer;
+use strowger_tests::poll::DEADLINE;
 use tokio_tungstenite::tungstenite::Message;
 
 use super::markers::requests::Values;
 use super::{Bench, Reader, SITE, bench, text_at, upload};
-
-/// Longest wait for a commit.
-const PATIENCE: Duration = Duration::from_secs(5);
 
 /// A second queue, whose agent is another one.
 const MORE: &str = r#"[[queue]]
@@ -102,7 +99,7 @@ impl Bench {
             source: None,
             ack: Default::default(),
         });
-        match self.context.commands.propose(&arrived, PATIENCE).await {
+        match self.context.commands.propose(&arrived, DEADLINE).await {
             Ok(Reply::Call { call, .. }) => call,
             other => panic!("not admitted: {other:?}"),
         }
@@ -142,7 +139,7 @@ impl Bench {
             epoch,
             observations,
         };
-        let reply = self.context.commands.propose(&observed, PATIENCE).await;
+        let reply = self.context.commands.propose(&observed, DEADLINE).await;
         assert_eq!(reply, Ok(Reply::Done));
     }
 
@@ -604,7 +601,7 @@ async fn a_token_and_its_stream_end_in_time() {
         reason: None,
         idempotency: None,
     });
-    let made = bench.context.commands.propose(&given, PATIENCE).await;
+    let made = bench.context.commands.propose(&given, DEADLINE).await;
     let Ok(Reply::Token { token: id, .. }) = made else {
         panic!("no token: {made:?}");
     };

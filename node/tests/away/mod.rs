@@ -1,17 +1,13 @@
 //! Calls to phones that have lost their connection.
 
-use std::time::Duration;
-
 use strowger_core::call::{FlowRef, LegRole, Transport};
 use strowger_core::ids::NodeId;
 use strowger_core::pbx::registration::{ContactRequest, Register};
 use strowger_core::state::command::{Command, Reply};
 use strowger_telephony::registrar::bindings;
+use strowger_tests::poll::DEADLINE;
 
 use super::{Bench, SITE, bench, upload};
-
-/// Longest wait for a commit.
-const PATIENCE: Duration = Duration::from_secs(5);
 
 const MAILBOX: &str = "[[extension]]\nrange = \"1050\"\n[[mailbox]]\nextension = \"1050\"\n";
 
@@ -39,7 +35,7 @@ impl Bench {
             contacts: vec![contact],
             remove_all: false,
         });
-        let reply = self.context.commands.propose(&register, PATIENCE).await;
+        let reply = self.context.commands.propose(&register, DEADLINE).await;
         assert!(matches!(reply, Ok(Reply::Registered { .. })), "{reply:?}");
     }
 
@@ -54,7 +50,7 @@ impl Bench {
             level: known.level,
             witness: false,
         };
-        let reply = self.context.commands.propose(&up, PATIENCE).await;
+        let reply = self.context.commands.propose(&up, DEADLINE).await;
         assert_eq!(reply, Ok(Reply::Done));
     }
 }

@@ -20,13 +20,13 @@ use strowger_sip::phone::{Phone, PhoneConfig};
 use strowger_sip::transport::Protocol;
 use strowger_speech::sounds::AudioCache;
 use strowger_telephony::{SipPorts, Telephony, TelephonyDeps};
+use strowger_tests::poll::DEADLINE;
 use tokio::net::UdpSocket;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::{Bench, SITE, bench, free_port, text_at, upload};
 
-const SOON: Duration = Duration::from_secs(10);
 const SDP: &str = "v=0\r\no=a 1 1 IN IP4 127.0.0.1\r\ns=-\r\nc=IN IP4 127.0.0.1\r\nt=0 0\r\n\
     m=audio 4000 RTP/AVP 0\r\n";
 
@@ -90,7 +90,9 @@ async fn telephony(bench: &Bench, port: u16) -> Telephony {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(SOON, serves).await.expect("the address is bound");
+    timeout(DEADLINE, serves)
+        .await
+        .expect("the address is bound");
     telephony
 }
 
@@ -216,7 +218,7 @@ impl Lamp {
     /// The next message; a request is answered.
     async fn receive(&self) -> Message {
         let mut buffer = vec![0; 65_535];
-        let (length, from) = timeout(SOON, self.socket.recv_from(&mut buffer))
+        let (length, from) = timeout(DEADLINE, self.socket.recv_from(&mut buffer))
             .await
             .expect("a message in time")
             .expect("received");
@@ -263,7 +265,7 @@ async fn a_lamp_follows_the_calls_of_a_colleague() {
     let (events, mut seen) = mpsc::unbounded_channel();
     let call = caller.call("1002", Some(SDP.to_owned()), channel_sink(events));
     let call = call.expect("it begins");
-    let invite = timeout(SOON, calls.recv()).await.expect("in time");
+    let invite = timeout(DEADLINE, calls.recv()).await.expect("in time");
     let invite = invite.expect("the phone rings");
     let (second, _, rings) = lamp.told().await;
     assert!(rings.contains("<state>early</state>"), "{rings}");
@@ -276,7 +278,7 @@ async fn a_lamp_follows_the_calls_of_a_colleague() {
     let leg = called.accept(invite, channel_sink(answers));
     let leg = leg.expect("it is still there");
     leg.answer(SDP.to_owned()).expect("answered");
-    while let Some((_, event)) = timeout(SOON, seen.recv()).await.expect("in time") {
+    while let Some((_, event)) = timeout(DEADLINE, seen.recv()).await.expect("in time") {
         if matches!(event, LegEvent::Answered { .. }) {
             call.ack(None).expect("acknowledged");
             break;
@@ -299,7 +301,7 @@ async fn a_lamp_follows_the_calls_of_a_colleague() {
         .bench
         .context
         .commands
-        .propose(&Command::Tick, SOON);
+        .propose(&Command::Tick, DEADLINE);
     entry.await.expect("committed");
     exchange.telephony = telephony(&exchange.bench, exchange.server.port()).await;
     let again = timeout(Duration::from_secs(2), lamp.told()).await;

@@ -5,11 +5,11 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::process::Command;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_core::ids::{CallId, CustomerId, NodeId};
 use strowger_crm::connector::{screen_pop, write_back};
+use strowger_tests::poll::DEADLINE;
 use tokio::time::timeout;
 
 use super::copies::{Program, sql};
@@ -17,8 +17,6 @@ use super::jobs::loop_until;
 use super::privacy::call_to;
 use super::{Bench, SITE, bench, free_port, text_at, upload};
 
-/// Longest wait for a commit.
-const PATIENCE: Duration = Duration::from_secs(10);
 const TRUNK: &str = "[[trunk]]\nname = \"out\"\ndestinations = [\"sip:127.0.0.50:5070\"]\n\
                      sources = [\"127.0.0.50/32\"]\nauth = \"ip\"\n";
 
@@ -142,7 +140,7 @@ impl Bench {
                 applied.changed().await.expect("the cluster runs");
             }
         };
-        let row = timeout(PATIENCE, knowing).await.expect("the card comes");
+        let row = timeout(DEADLINE, knowing).await.expect("the card comes");
         assert_eq!(row.priority, 50, "the tier counts");
     }
 }

@@ -11,10 +11,9 @@ use rusqlite::Connection;
 use serde_json::{Value, json};
 use strowger_analytics::{Analytics, sqlite, tables};
 use strowger_service::NodeContext;
+use strowger_tests::poll::DEADLINE;
 
 use super::{Bench, SITE, bench, upload};
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Each row with its number among equal ones.
 fn dump(db: &Connection) -> BTreeSet<(String, usize)> {
@@ -40,7 +39,7 @@ fn dump(db: &Connection) -> BTreeSet<(String, usize)> {
 pub fn assert_exact(context: &NodeContext, copy: &Analytics, when: &str) {
     let (view, fed) = loop {
         let view = context.cluster.journal().expect("readable");
-        let progress = copy.catch_up(TIMEOUT).expect("fed");
+        let progress = copy.catch_up(DEADLINE).expect("fed");
         assert!(progress.is_complete(), "{when}: {progress:?}");
         if progress.index == view.position().index {
             break (view, dump(&copy.read().expect("readable")));
@@ -168,7 +167,7 @@ async fn lost_or_damaged_file_is_rebuilt() {
     for is_running in [true, false] {
         for content in [None, Some(Vec::new()), Some(vec![7; 9_000])] {
             let mut copy = restart(&bench);
-            copy.catch_up(TIMEOUT).expect("fed");
+            copy.catch_up(DEADLINE).expect("fed");
             if !is_running {
                 copy = restart(&bench);
             }

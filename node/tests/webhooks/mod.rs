@@ -1,7 +1,6 @@
 //! Events that are sent to other programs.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -11,6 +10,7 @@ use sha2::Sha256;
 use strowger_core::ids::TenantId;
 use strowger_core::operations::progress::ClusterJob;
 use strowger_notifications::webhooks;
+use strowger_tests::poll::DEADLINE;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
@@ -19,8 +19,6 @@ use tokio::time::timeout;
 use super::{Bench, text_at};
 
 const SECRET: &str = "geheim";
-/// Longest wait for a message. The first one that a receiver refuses comes again after a second.
-const PATIENCE: Duration = Duration::from_secs(10);
 
 /// A message as a receiver got it.
 #[derive(Debug)]
@@ -78,7 +76,7 @@ async fn take(stream: TcpStream, status: &str) -> Option<Got> {
 }
 
 async fn next(got: &mut mpsc::UnboundedReceiver<Got>) -> Got {
-    let one = timeout(PATIENCE, got.recv()).await;
+    let one = timeout(DEADLINE, got.recv()).await;
     one.expect("in time").expect("the receiver lives")
 }
 
@@ -105,7 +103,7 @@ async fn until_noted(bench: &Bench, cursor: &str) {
             applied.changed().await.expect("the cluster runs");
         }
     };
-    timeout(PATIENCE, noting).await.expect("it is noted");
+    timeout(DEADLINE, noting).await.expect("it is noted");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -17,7 +17,7 @@ use strowger_tests::bench::{
 };
 use strowger_tests::cluster::node_number;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::rtp::Light;
 use strowger_tests::talks::Talks;
 use strowger_tests::usage;
@@ -32,7 +32,6 @@ const REPETITIONS: usize = 3;
 const BARESIP_CALLS: u8 = 5;
 /// The port of the device that is called.
 const DEVICE_PORT: u16 = 6_060;
-const SOON: Duration = Duration::from_secs(30);
 /// How long the audio is watched before the node dies, and after.
 const BEFORE: Duration = Duration::from_secs(1);
 const AFTER: Duration = Duration::from_secs(6);
@@ -261,7 +260,7 @@ fn round(cluster: &mut Apart, mode: Mode, media: Media, victim: Victim, fault: F
     for (one, other) in &mut pairs {
         one.hang_up();
         assert!(
-            other.wait_for("CALL_CLOSED", SOON),
+            other.wait_for("CALL_CLOSED", DEADLINE),
             "the other baresip is told"
         );
     }
@@ -280,7 +279,7 @@ fn round(cluster: &mut Apart, mode: Mode, media: Media, victim: Victim, fault: F
     talks.end();
     fault.repair(cluster, victim);
     let made = calls() + usize::from(BARESIP_CALLS);
-    let rows = eventually(SOON, "each call has its record", || {
+    let rows = eventually(DEADLINE, "each call has its record", || {
         let rows = cluster.any_api().cdrs();
         rows.filter(|rows| rows.len() >= records + made)
     });
@@ -301,13 +300,17 @@ fn start_calls(server: SocketAddr, light: &Light) -> Talks {
 }
 
 fn assert_recording(cluster: &Apart, node: u8, calls: usize) {
-    eventually(SOON, &format!("{calls} calls are being recorded"), || {
-        let recordings = cluster
-            .api(node)
-            .list(&format!("/v1/recordings?last={CALLS}"))?;
-        let running = recordings.iter().filter(|one| one["ended_at"].is_null());
-        (running.count() == calls).then_some(())
-    });
+    eventually(
+        DEADLINE,
+        &format!("{calls} calls are being recorded"),
+        || {
+            let recordings = cluster
+                .api(node)
+                .list(&format!("/v1/recordings?last={CALLS}"))?;
+            let running = recordings.iter().filter(|one| one["ended_at"].is_null());
+            (running.count() == calls).then_some(())
+        },
+    );
 }
 
 /// Two baresip phones that talk through `server`.
@@ -331,13 +334,13 @@ fn talk(server: std::net::SocketAddr, pair: u8) -> (Baresip, Baresip) {
             ..account(end)
         });
         // The API would also list the stale binding of the previous round.
-        assert!(phone.registers(SOON), "baresip is registered");
+        assert!(phone.registers(DEADLINE), "baresip is registered");
         phone
     });
     ends[0].dial(&format!("sip:{}@{}", users[1], server.ip()));
     for end in &mut ends {
         assert!(
-            end.wait_for("CALL_ESTABLISHED", SOON),
+            end.wait_for("CALL_ESTABLISHED", DEADLINE),
             "two baresip phones talk"
         );
     }

@@ -5,13 +5,12 @@ use std::time::Duration;
 
 use serde_json::json;
 use strowger_tests::bench::{maximum, percentile};
-use strowger_tests::cluster::{Cluster, is_gone};
-use strowger_tests::poll::eventually;
+use strowger_tests::cluster::Cluster;
+use strowger_tests::poll::{DEADLINE, eventually};
+use strowger_tests::process::is_gone;
 
 /// Kills of a leader that are measured.
 const KILLS: usize = 40;
-/// After this time the cluster is complete again.
-const SOON: Duration = Duration::from_secs(30);
 
 /// Measures and writes the figures.
 pub fn measure(text: &mut String) {
@@ -39,11 +38,11 @@ pub fn measure(text: &mut String) {
             std::thread::sleep(Duration::from_micros(200));
         }
         while !write() {
-            assert!(killed.elapsed() < SOON, "commands are taken again");
+            assert!(killed.elapsed() < DEADLINE, "commands are taken again");
         }
         resumed.push(killed.elapsed().as_secs_f64() * 1_000.0);
         cluster.restart(leader);
-        eventually(SOON, "the cluster is whole", || {
+        eventually(DEADLINE, "the cluster is whole", || {
             let nodes = cluster.any_api().list("/v1/nodes")?;
             let applied: Vec<_> = nodes
                 .iter()

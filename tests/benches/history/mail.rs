@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use strowger_tests::cluster::{Cluster, spawn};
+use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
+use strowger_tests::process::Process;
 use strowger_tests::programs;
 use strowger_tests::single::timed;
 
@@ -43,7 +44,7 @@ pub fn measure() -> [f64; 2] {
     );
     let mut dovecot = Command::new("/usr/sbin/dovecot");
     dovecot.args(["-F", "-c"]).arg(home.join("dovecot.conf"));
-    let (mut dovecot, _log) = spawn(dovecot);
+    let mut dovecot = Process::spawn(&dovecot);
     // Without a Message-ID, each link to this file is a new e-mail.
     fs::write(home.join("message"), message()).expect("writable");
     let (root, mut delivered) = (cluster.dir(), 0);
@@ -74,8 +75,7 @@ pub fn measure() -> [f64; 2] {
     calls::place(calls::count().div_ceil(4));
     let p99 = calls::p99_beside(INTERVAL, deliver);
     eprintln!("{delivered} e-mails stored");
-    timed(Command::new("kill").arg(dovecot.id().to_string()));
-    dovecot.wait().expect("our child");
+    dovecot.terminate();
     p99
 }
 

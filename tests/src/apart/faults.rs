@@ -8,9 +8,9 @@
 use std::net::IpAddr;
 use std::time::Instant;
 
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::Signal;
 
-use super::{Apart, at, in_namespace, pid_of, service};
+use super::{Apart, at, in_namespace, service};
 use crate::programs::{ip, run};
 
 /// The address of a card that does not exist (locally administered).
@@ -108,8 +108,7 @@ impl Apart {
     }
 
     pub(super) fn signal(&self, number: u8, signal: Signal) {
-        let child = self.nodes[at(number)].as_ref().expect("the node runs");
-        kill(pid_of(child), signal).expect("the node runs");
+        self.node(number).signal(signal);
     }
 
     /// Resets all TCP connections of the death watch of a living node, in both directions. Returns
@@ -153,8 +152,9 @@ impl Apart {
 
     /// Ends a node with SIGTERM and waits until it is gone.
     pub fn end(&mut self, number: u8) {
-        self.signal(number, Signal::SIGTERM);
-        let mut child = self.nodes[at(number)].take().expect("the node runs");
-        child.wait().expect("our own child can be waited for");
+        self.nodes[at(number)]
+            .take()
+            .expect("the node runs")
+            .terminate();
     }
 }

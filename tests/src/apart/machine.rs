@@ -9,8 +9,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 
 use super::{Apart, at};
-use crate::cluster::spawn;
-use crate::poll::within_time;
+use crate::process::{Process, use_production_leases};
 use crate::programs;
 
 /// A small disk, unmounted at the end.
@@ -91,21 +90,22 @@ impl Apart {
         command.args(namespace);
         command.args(["setpriv", "--bounding-set=-net_admin,-net_raw"]);
         command.args(words);
-        self.nodes[at(number)] = Some(spawn(command).0);
+        self.nodes[at(number)] = Some(Process::spawn(&command));
     }
 
     /// The exit code of a node that ends by itself within this time.
     pub fn exit_code(&mut self, number: u8, within: Duration) -> Option<i32> {
         let child = self.nodes[at(number)].as_mut().expect("the node runs");
-        let status = within_time(within, || child.try_wait().ok().flatten())?;
+        let status = child.wait(within)?;
         self.nodes[at(number)] = None;
         status.code()
     }
 
     /// Starts a node as a supervisor does: without waiting until it is ready.
     pub fn start_again(&mut self, number: u8) {
-        let (child, _) = spawn(self.daemon_command(number, &["run"]));
-        self.nodes[at(number)] = Some(child);
+        // Whichever thread restarts a node, it must have the timing of its peers.
+        use_production_leases();
+        self.nodes[at(number)] = Some(Process::spawn(&self.daemon_command(number, &["run"])));
     }
 
     /// Sends SIGHUP, as a service manager does so that the log is opened again.

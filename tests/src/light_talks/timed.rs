@@ -10,11 +10,11 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use super::{
-    Options, Pair, Request, SIP, SOON, T1, accept, acknowledgement, in_dialog, prove, set,
-    unique_invite,
+    Options, Pair, Request, SIP, T1, accept, acknowledgement, in_dialog, prove, set, unique_invite,
 };
 use crate::arrival;
 use crate::phone::message::{Message, response_to};
+use crate::poll::DEADLINE;
 
 /// The setup of one call.
 #[derive(Clone, Copy, Debug)]
@@ -106,7 +106,7 @@ impl<'p> Callers<'p> {
     fn send_due(&mut self) {
         let now = Instant::now();
         self.calls
-            .retain(|_, call| now < call.invited + self.talk + SOON);
+            .retain(|_, call| now < call.invited + self.talk + DEADLINE);
         for call in self.calls.values_mut().filter(|call| call.due <= now) {
             let sent = self
                 .socket
@@ -199,7 +199,9 @@ mod tests {
         const DELAY: Duration = Duration::from_millis(30);
         let _network = Network::own();
         let proxy = UdpSocket::bind("127.0.0.1:0").expect("a free port");
-        proxy.set_read_timeout(Some(SOON)).expect("it is not zero");
+        proxy
+            .set_read_timeout(Some(DEADLINE))
+            .expect("it is not zero");
         let server = proxy.local_addr().expect("bound");
         std::thread::spawn(move || {
             let mut buffer = [0; 8_192];

@@ -3,20 +3,22 @@
 mod requests;
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::io::ErrorKind;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 
 use super::calls::{Phase, Record, Repeat, View};
+use super::link::{Connection, Link, TICK, lock};
 use super::message::{
     Algorithm, Login, Message, address_of, authorization, response_to, same_transaction, uri_of,
 };
-use crate::poll::within_time;
+use crate::poll::{DEADLINE, within_time};
 use crate::rtp::{Audio, Light};
 
-/// How long the thread waits for a datagram before it checks its timers.
-const TICK: Duration = Duration::from_millis(10);
+/// Like many phones, it waits this long after a server has refused its TCP connection.
+const REFUSED_BACKOFF: Duration = Duration::from_secs(30);
 /// The largest datagram accepted.
 const DATAGRAM_MAX: usize = 65_535;
 
@@ -59,7 +61,13 @@ pub enum Changes {
     Unheard,
 }
 
+/// Sees each request first. If it returns a response, the phone sends that instead of its own.
+pub(super) type Script = Box<dyn FnMut(&Message) -> Option<Message> + Send>;
+
 pub(super) struct State {
+    pub script: Option<Script>,
+    /// Successful registrations after a TCP connect.
+    pub registrations: usize,
     pub closed: bool,
     pub policy: Policy,
     pub changes: Changes,
@@ -74,7 +82,7 @@ pub(super) struct State {
 }
 
 pub(super) struct Core {
-    socket: UdpSocket,
+    link: Link,
     pub local: SocketAddr,
     pub user: String,
     /// Names the server in requests; until it is set, the server's address does.
@@ -94,16 +102,24 @@ pub(super) struct Core {
 
 impl Core {
     pub fn start(address: SocketAddr, user: &str, login: Login, tone_hz: u32) -> Arc<Self> {
-        // An earlier phone releases this address a moment after it was dropped.
-        let free = || UdpSocket::bind(address).ok();
-        let socket = within_time(Duration::from_secs(5), free)
-            .unwrap_or_else(|| panic!("phone {user} cannot bind {address}: it is in use"));
-        socket
-            .set_read_timeout(Some(TICK))
-            .expect("a UDP socket takes a timeout");
-        let core = Arc::new(Self {
-            local: socket.local_addr().expect("bound"),
-            socket,
+        let core = Self::new(Link::udp(address), user, login, tone_hz);
+        let own = Arc::clone(&core);
+        std::thread::spawn(move || own.run_udp());
+        core
+    }
+
+    pub fn start_tcp(address: IpAddr, server: SocketAddr, login: Login) -> Arc<Self> {
+        let link = (Link::Tcp(Mutex::default()), SocketAddr::new(address, 5060));
+        let core = Self::new(link, &login.name.clone(), login, 440);
+        let own = Arc::clone(&core);
+        std::thread::spawn(move || own.run_tcp(server));
+        core
+    }
+
+    fn new((link, local): (Link, SocketAddr), user: &str, login: Login, tone_hz: u32) -> Arc<Self> {
+        Arc::new(Self {
+            link,
+            local,
             user: user.to_owned(),
             domain: OnceLock::new(),
             login,
@@ -117,6 +133,8 @@ impl Core {
             needs_g722: AtomicBool::new(false),
             light: OnceLock::new(),
             state: Mutex::new(State {
+                script: None,
+                registrations: 0,
                 closed: false,
                 policy: Policy::Ring,
                 changes: Changes::Taken,
@@ -126,14 +144,11 @@ impl Core {
                 calls: BTreeMap::new(),
                 answers: BTreeMap::new(),
             }),
-        });
-        let own = Arc::clone(&core);
-        std::thread::spawn(move || own.run());
-        core
+        })
     }
 
     pub fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 
     pub fn forget_ended(&self, ago: Duration) {
@@ -151,28 +166,72 @@ impl Core {
         self.md5_only.store(true, Ordering::Relaxed);
     }
 
-    fn run(&self) {
+    fn run_udp(&self) {
+        let Link::Udp(socket) = &self.link else {
+            return;
+        };
         let mut buffer = vec![0u8; DATAGRAM_MAX];
         loop {
-            if let Ok((length, from)) = self.socket.recv_from(&mut buffer)
-                && let Some(message) = Message::parse(&buffer[..length])
-            {
-                match message.status() {
-                    Some(status) => self.handle_response(message, status),
-                    None => self.handle_request(&message, from),
-                }
-            }
-            let mut state = self.lock();
-            if state.closed {
+            let received = socket.recv_from(&mut buffer).ok();
+            let received = received
+                .and_then(|(length, from)| Some((Message::parse(&buffer[..length])?, from)));
+            if !self.step(received) {
                 return;
             }
-            self.run_timers(&mut state);
         }
     }
 
+    /// Sends no keep-alives, so it notices a lost connection only when the kernel reports it. Then it registers anew.
+    fn run_tcp(self: Arc<Self>, server: SocketAddr) {
+        let Link::Tcp(writer) = &self.link else {
+            return;
+        };
+        while !self.lock().closed {
+            match Connection::open(self.local.ip(), server) {
+                Ok((mut connection, stream)) => {
+                    *lock(writer) = Some(stream);
+                    let own = Arc::clone(&self);
+                    std::thread::spawn(move || {
+                        let status = own
+                            .register(server, 600, DEADLINE)
+                            .and_then(|response| response.status());
+                        own.lock().registrations += usize::from(status == Some(200));
+                    });
+                    while let Ok(message) = connection.receive()
+                        && self.step(message.map(|message| (message, server)))
+                    {}
+                    *lock(writer) = None;
+                }
+                Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
+                    std::thread::sleep(REFUSED_BACKOFF)
+                }
+                // For example, no node has the address.
+                Err(_) => std::thread::sleep(10 * TICK),
+            }
+        }
+    }
+
+    /// Handles a message and the timers. False once the phone is closed.
+    fn step(&self, received: Option<(Message, SocketAddr)>) -> bool {
+        if let Some((message, from)) = received {
+            match message.status() {
+                Some(status) => self.handle_response(message, status),
+                None => self.handle_request(&message, from),
+            }
+        }
+        let mut state = self.lock();
+        if !state.closed {
+            self.run_timers(&mut state);
+        }
+        !state.closed
+    }
+
     fn send(&self, bytes: &[u8], to: SocketAddr) {
-        // A refused port shows up as an error here. The transaction's timers handle that.
-        let _ = self.socket.send_to(bytes, to);
+        self.link.send(bytes, to);
+    }
+
+    fn is_tcp(&self) -> bool {
+        matches!(self.link, Link::Tcp(_))
     }
 
     /// A number that is unique within the phone, for tags, branches and Call-IDs.
@@ -184,16 +243,18 @@ impl Core {
         format!("{}{:x}{nanos:x}", self.local.port(), serial)
     }
 
-    fn via(&self) -> String {
+    pub fn via(&self) -> String {
         format!(
-            "SIP/2.0/UDP {};branch=z9hG4bK{};rport",
+            "SIP/2.0/{} {};branch=z9hG4bK{};rport",
+            if self.is_tcp() { "TCP" } else { "UDP" },
             self.local,
             self.unique()
         )
     }
 
     fn contact(&self) -> String {
-        format!("<sip:{}@{}>", self.user, self.local)
+        let transport = if self.is_tcp() { ";transport=tcp" } else { "" };
+        format!("<sip:{}@{}{transport}>", self.user, self.local)
     }
 
     /// The name that this phone has for its server: a domain, or the address.
@@ -239,7 +300,7 @@ impl Core {
         let mut repeat = Repeat::new(bytes.clone(), to);
         self.send(&bytes, to);
         within_time(within, || {
-            if let Some((bytes, to)) = repeat.due(Instant::now()) {
+            if let Some((bytes, to)) = repeat.due(Instant::now()).filter(|_| !self.is_tcp()) {
                 self.send(&bytes, to);
             }
             self.lock().answers.remove(&branch)
@@ -288,13 +349,25 @@ impl Core {
 
     /// Starts a call with extra headers. Returns its Call-ID.
     pub fn invite(&self, server: SocketAddr, number: &str, headers: &[(&str, &str)]) -> String {
+        self.invite_uri(
+            server,
+            format!("sip:{number}@{}", self.host(server)),
+            number,
+            headers,
+        )
+    }
+
+    /// The same with any Request-URI.
+    pub fn invite_uri(
+        &self,
+        server: SocketAddr,
+        uri: String,
+        number: &str,
+        headers: &[(&str, &str)],
+    ) -> String {
         let audio = self.audio_at(self.local.ip());
         let mut record = Record::new(audio, server, number.to_owned(), false);
-        let uri = format!("sip:{number}@{}", self.host(server));
-        let mut request = self.request("INVITE", &uri, server);
-        for (name, value) in headers {
-            request = request.with(name, *value);
-        }
+        let request = self.request("INVITE", &uri, server).overriding(headers);
         let request = if self.offers_late.load(Ordering::Relaxed) {
             request
         } else {
@@ -609,6 +682,9 @@ impl Core {
     fn handle_request(&self, request: &Message, from: SocketAddr) {
         let call_id = request.call_id();
         let mut state = self.lock();
+        if let Some(response) = state.script.as_mut().and_then(|script| script(request)) {
+            return self.send(&response.bytes(), from);
+        }
         let policy = state.policy;
         let known = state.calls.contains_key(&call_id);
         match request.method().unwrap_or_default() {

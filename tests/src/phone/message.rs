@@ -60,6 +60,16 @@ impl Message {
         self
     }
 
+    /// Adds these headers, in place of any with the same names.
+    #[must_use]
+    pub fn overriding(mut self, headers: &[(&str, &str)]) -> Self {
+        self.headers
+            .retain(|(name, _)| headers.iter().all(|(given, _)| given != name));
+        headers
+            .iter()
+            .fold(self, |message, (name, value)| message.with(name, *value))
+    }
+
     /// Sets the body as SDP.
     pub fn with_sdp(mut self, sdp: String) -> Self {
         if !sdp.is_empty() {

@@ -3,10 +3,10 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use super::traffic::{CALLER_HZ, PHONE_HZ, SBC, assert_hears};
-use super::{NORTH, SOUTH, TIMEOUT, TwoSites, carrier_address, office_address};
+use super::{NORTH, SOUTH, TwoSites, carrier_address, office_address};
 use crate::apart::site::secret;
 use crate::phone::{Call, Phone};
-use crate::poll::eventually;
+use crate::poll::{DEADLINE, eventually};
 
 const DESK: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 75, 1, 2));
 /// The north node's own address on the carrier network.
@@ -25,7 +25,7 @@ pub fn call_emergency_service() {
     let service = sites.on("sbc", || {
         Phone::at((SBC, 5060).into(), "030555010", "", CALLER_HZ)
     });
-    eventually(TIMEOUT, "the phone registers", || {
+    eventually(DEADLINE, "the phone registers", || {
         (desk.register(office, 600) == Some(200)).then_some(())
     });
 
@@ -33,13 +33,13 @@ pub fn call_emergency_service() {
     sites.network(&["north-witness", "down"]);
     sites.network(&["link", "down"]);
     sites.network(&["await-release", &carrier_address(NORTH).ip().to_string()]);
-    eventually(TIMEOUT, "the north rejects ordinary calls", || {
+    eventually(DEADLINE, "the north rejects ordinary calls", || {
         let call = sites.on("desk", || desk.call(office, "777"));
-        (call.ended(TIMEOUT)?.status == Some(503)).then_some(())
+        (call.ended(DEADLINE)?.status == Some(503)).then_some(())
     });
 
     let call = sites.on("desk", || desk.call(office, "112"));
-    let received = service.incoming(0, TIMEOUT).expect("the emergency call");
+    let received = service.incoming(0, DEADLINE).expect("the emergency call");
     let invite = received.peer_message();
     let contact = invite.header("Contact").expect("a Contact");
     assert!(contact.contains(&FALLBACK.to_string()), "{contact}");
@@ -48,7 +48,7 @@ pub fn call_emergency_service() {
 
     let before = desk.calls().len();
     let callback = sites.on("sbc", || service.call((FALLBACK, 5060).into(), "1002"));
-    let ringing = desk.incoming(before, TIMEOUT).expect("the callback");
+    let ringing = desk.incoming(before, DEADLINE).expect("the callback");
     ringing.answer();
     assert_audio_and_hang_up(&ringing, &callback);
 
@@ -63,7 +63,7 @@ pub fn call_emergency_service() {
     let before = service.calls().len();
     let call = sites.on("desk", || desk.call(office, "112"));
     let received = service
-        .incoming(before, TIMEOUT)
+        .incoming(before, DEADLINE)
         .expect("the second emergency call");
     received.answer();
     assert_audio_and_hang_up(&call, &received);
@@ -76,11 +76,11 @@ pub fn call_emergency_service() {
     sites.network(&["north-witness", "up"]);
     sites.network(&["link", "up"]);
     sites.await_routes(NORTH);
-    eventually(TIMEOUT, "the emergency call has a CDR", || {
+    eventually(DEADLINE, "the emergency call has a CDR", || {
         let cdrs = sites.api().cdrs()?;
         cdrs.iter().any(|cdr| cdr["to"] == "112").then_some(())
     });
-    eventually(TIMEOUT, "the fallback address is released", || {
+    eventually(DEADLINE, "the fallback address is released", || {
         (sites.cluster.said("fallback address released") == 1).then_some(())
     });
     assert!(sites.cluster.panics().is_empty());
@@ -91,5 +91,5 @@ fn assert_audio_and_hang_up(desk: &Call, service: &Call) {
     assert_hears(desk, CALLER_HZ);
     assert_hears(service, PHONE_HZ);
     service.hang_up();
-    assert!(desk.ended(TIMEOUT).is_some(), "the phone gets the BYE");
+    assert!(desk.ended(DEADLINE).is_some(), "the phone gets the BYE");
 }

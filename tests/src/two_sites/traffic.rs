@@ -5,13 +5,13 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::time::Duration;
 
-use super::{NORTH, SOUTH, TIMEOUT, TwoSites, carrier_address, office_address};
+use super::{NORTH, SOUTH, TwoSites, carrier_address, office_address};
 use crate::apart::site::secret;
 use crate::baresip::{Account, Baresip};
 use crate::browser::Browser;
 use crate::cluster::MUSIC_HZ;
 use crate::phone::{Call, Phone};
-use crate::poll::eventually;
+use crate::poll::{DEADLINE, eventually};
 use crate::rtp::Light;
 use crate::talks::Talks;
 use crate::tone;
@@ -105,14 +105,14 @@ impl Traffic {
     /// The call rings until the next registration refresh, at most 27 s: baresip does not reconnect after a reset.
     pub(super) fn call_idle_phone(&mut self, sites: &TwoSites) {
         let call = dial(sites, &self.carrier, NORTH, &format!("5{IDLE_EXTENSION}"));
-        assert!(call.answered(TIMEOUT), "{:?}", call.view());
+        assert!(call.answered(DEADLINE), "{:?}", call.view());
         eprintln!(
             "a call during the outage was answered after {:?}",
             call.view().began.elapsed()
         );
         assert_two_way_audio(&call, &self.idle);
         call.hang_up();
-        assert!(self.idle.wait_for("CALL_CLOSED", TIMEOUT));
+        assert!(self.idle.wait_for("CALL_CLOSED", DEADLINE));
     }
 
     /// Ends the calls, serves the queue in order, and checks the CDRs and recordings.
@@ -120,7 +120,7 @@ impl Traffic {
         for (call, phone) in &mut self.tls {
             call.hang_up();
             assert!(
-                phone.wait_for("CALL_CLOSED", TIMEOUT),
+                phone.wait_for("CALL_CLOSED", DEADLINE),
                 "the TLS phone gets the BYE"
             );
         }
@@ -128,7 +128,7 @@ impl Traffic {
         self.agent_call.hang_up();
         for call in &self.queued {
             answer(&mut self.desktop);
-            eventually(TIMEOUT, "the next caller's music stops", || {
+            eventually(DEADLINE, "the next caller's music stops", || {
                 (!call.audio().hears(MUSIC_HZ)).then_some(())
             });
             assert_agent_audio(call, &mut self.desktop);
@@ -138,7 +138,7 @@ impl Traffic {
             sites.api(),
             self.outbound.calls + self.carrier.calls().len(),
         );
-        let cdrs = eventually(TIMEOUT, "every call has a CDR", || {
+        let cdrs = eventually(DEADLINE, "every call has a CDR", || {
             api.cdrs().filter(|cdrs| cdrs.len() >= calls)
         });
         assert_eq!(cdrs.len(), calls);
@@ -152,7 +152,7 @@ impl Traffic {
                 "/v1/recordings/{}",
                 cdr["recordings"][0].as_str().expect("a recording")
             );
-            let recording = eventually(2 * TIMEOUT, "both buildings have the recording", || {
+            let recording = eventually(2 * DEADLINE, "both buildings have the recording", || {
                 Some(api.get(&path).ok()?.json).filter(|recording| recording["copies"] == 2)
             });
             // A power cut takes the audio that was not replicated yet.
@@ -164,7 +164,7 @@ impl Traffic {
 
 /// The queue position of each live call, by its ID.
 fn positions(sites: &TwoSites) -> BTreeMap<String, Option<u64>> {
-    let calls = eventually(TIMEOUT, "the call list", || sites.api().list("/v1/calls"));
+    let calls = eventually(DEADLINE, "the call list", || sites.api().list("/v1/calls"));
     calls
         .iter()
         .map(|call| {
@@ -191,7 +191,7 @@ fn tls_phone(extension: &str, building: u8) -> Baresip {
         tone_hz: PHONE_HZ,
         answers: true,
     });
-    assert!(phone.registers(TIMEOUT));
+    assert!(phone.registers(DEADLINE));
     phone
 }
 
@@ -207,26 +207,26 @@ fn sign_in(sites: &TwoSites, chromium: &Path) -> Browser {
         sites.cluster.api(NORTH).base(),
         token.trim()
     ));
-    desktop.shows(TIMEOUT, "Signed out");
+    desktop.shows(DEADLINE, "Signed out");
     desktop.disable_audio_processing();
     desktop.click("#phone-on");
-    desktop.shows_in(TIMEOUT, "#phone-state", "ready");
+    desktop.shows_in(DEADLINE, "#phone-state", "ready");
     desktop.shortcut("i");
-    desktop.shows_in(TIMEOUT, "#state", "Ready");
+    desktop.shows_in(DEADLINE, "#state", "Ready");
     desktop
 }
 
 fn answer(desktop: &mut Browser) {
-    desktop.shows_in(TIMEOUT, "#phone-state", "ringing");
-    desktop.shows_in(TIMEOUT, "#state", "Ringing");
+    desktop.shows_in(DEADLINE, "#phone-state", "ringing");
+    desktop.shows_in(DEADLINE, "#state", "Ringing");
     desktop.click("#do-answer");
-    desktop.shows_in(TIMEOUT, "#state", "On call");
+    desktop.shows_in(DEADLINE, "#state", "On call");
 }
 
 #[track_caller]
 pub(super) fn assert_hears(call: &Call, hz: u32) {
     call.audio().forget();
-    let heard = call.wait(TIMEOUT, |_| call.audio().hears(hz));
+    let heard = call.wait(DEADLINE, |_| call.audio().hears(hz));
     assert!(heard.is_some(), "no {hz} Hz tone: {:?}", call.view());
 }
 
@@ -234,18 +234,18 @@ pub(super) fn assert_hears(call: &Call, hz: u32) {
 fn assert_two_way_audio(call: &Call, phone: &Baresip) {
     let before = phone.loud_tenths();
     assert_hears(call, PHONE_HZ);
-    eventually(TIMEOUT, "the TLS phone hears the caller", || {
+    eventually(DEADLINE, "the TLS phone hears the caller", || {
         (phone.loud_tenths() >= before + 3).then_some(())
     });
 }
 
 fn assert_agent_audio(call: &Call, desktop: &mut Browser) {
     call.audio().forget();
-    eventually(TIMEOUT, "the caller hears the agent", || {
+    eventually(DEADLINE, "the caller hears the agent", || {
         let samples = call.audio().heard(Duration::from_secs(2));
         (tone::loud_stretches(&samples, tone::RATE) > 0).then_some(())
     });
-    eventually(TIMEOUT, "the agent hears the caller", || {
+    eventually(DEADLINE, "the agent hears the caller", || {
         let level = desktop.run("document.getElementById('heard')?.value");
         level.as_f64().filter(|level| *level > 0.02)
     });

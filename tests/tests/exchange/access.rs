@@ -1,12 +1,8 @@
 //! Access tokens over a whole cluster: made at one node, valid at all, revoked at all.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::eventually;
-
-const SOON: Duration = Duration::from_secs(15);
+use strowger_tests::poll::{DEADLINE, eventually};
 
 /// The HTTP status that a token gets at a node.
 fn status(cluster: &Cluster, node: u64, token: &str) -> u16 {
@@ -16,7 +12,7 @@ fn status(cluster: &Cluster, node: u64, token: &str) -> u16 {
 
 fn is_answered(cluster: &Cluster, token: &str, wanted: u16) {
     for node in 1..=3 {
-        eventually(SOON, &format!("node {node} answers {wanted}"), || {
+        eventually(DEADLINE, &format!("node {node} answers {wanted}"), || {
             (status(cluster, node, token) == wanted).then_some(())
         });
     }
@@ -43,14 +39,14 @@ fn supervisors_token_works_everywhere_until_it_is_revoked() {
     let mut events = sue(3).events("").expect("the stream opens");
     assert_eq!(cluster.command(&["token", "revoke", "sue"]).0, 0);
     is_answered(&cluster, token, 401);
-    eventually(SOON, "the event stream is closed", || {
+    eventually(DEADLINE, "the event stream is closed", || {
         events.poll().is_err().then_some(())
     });
     println!("revoked: refused at every node, the open event stream is closed");
 
     let leader = cluster.leader();
     cluster.kill(leader);
-    let trail = eventually(SOON, "the others know who did it", || {
+    let trail = eventually(DEADLINE, "the others know who did it", || {
         let trail = cluster.command_list(&["audit", "--by", "sue"]);
         (!trail.is_empty()).then_some(trail)
     });
@@ -71,7 +67,7 @@ fn supervisors_token_works_everywhere_until_it_is_revoked() {
     let new = read("admin.token");
     is_answered(&cluster, &new, 200);
     for node in 1..=3 {
-        eventually(SOON, &format!("node {node} has the new token"), || {
+        eventually(DEADLINE, &format!("node {node} has the new token"), || {
             (read(&format!("n{node}/data/admin.token")) == new).then_some(())
         });
     }

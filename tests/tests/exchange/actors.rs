@@ -1,18 +1,16 @@
 //! Call, agent, queue and trunk actors under panics, kill -9 and draining, while calls are up and a campaign dials.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strowger_tests::carrier::Carrier;
 use strowger_tests::cluster::{Cluster, node_number};
+use strowger_tests::phone::carrier::Carrier;
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::apart::{answers, hears};
 
-const SOON: Duration = Duration::from_secs(30);
 const ENTITIES: [(&str, &str); 4] = [
     ("trunk", "telco"),
     ("queue", "main"),
@@ -23,7 +21,7 @@ const ENTITIES: [(&str, &str); 4] = [
 /// A caller talks to amy, while bob works off the campaign.
 struct Centre {
     cluster: Cluster,
-    carrier: Arc<Carrier>,
+    carrier: Carrier,
     gateway: Phone,
     phones: [Phone; 3],
     call: Call,
@@ -61,8 +59,8 @@ impl Centre {
             phone
         });
         let call = phones[0].call(cluster.service(1), "4008");
-        assert!(call.answered(SOON), "{:?}", call.view());
-        eventually(SOON, "the trunk registers", || carrier.contacts().pop());
+        assert!(call.answered(DEADLINE), "{:?}", call.view());
+        eventually(DEADLINE, "the trunk registers", || carrier.contacts().pop());
         let mut centre = Self {
             cluster,
             carrier,
@@ -82,7 +80,7 @@ impl Centre {
 
     /// Waits until the actor runs exactly once and `fits` its node and restarts. Returns the node.
     fn actor(&self, (kind, id): (&str, &str), fits: impl Fn(u64, u64) -> bool) -> u64 {
-        eventually(SOON, &format!("{kind} {id} runs"), || {
+        eventually(DEADLINE, &format!("{kind} {id} runs"), || {
             let mut actors = self.cluster.command_list(&["actor", "list"]);
             actors.retain(|actor| actor["kind"] == kind && actor["id"] == id);
             let [actor] = &actors[..] else { return None };
@@ -113,10 +111,10 @@ impl Centre {
         ]);
         let dialled = self
             .gateway
-            .incoming(self.tasks - 1, SOON)
+            .incoming(self.tasks - 1, DEADLINE)
             .expect("the campaign dials");
-        dialled.ended(SOON).expect("the customer hangs up");
-        eventually(SOON, "phone and trunk are probed", || {
+        dialled.ended(DEADLINE).expect("the customer hangs up");
+        eventually(DEADLINE, "phone and trunk are probed", || {
             probes()
                 .iter()
                 .zip(before)
@@ -125,7 +123,7 @@ impl Centre {
         });
         self.call.audio().forget();
         hears(&self.call, 620, "the caller");
-        eventually(SOON, "every wallboard has the trend", || {
+        eventually(DEADLINE, "every wallboard has the trend", || {
             let has_trend = |board: Value| board["trend"]["waiting"].get(0).is_some();
             let mut boards = self
                 .cluster
@@ -146,7 +144,7 @@ impl Centre {
 
     fn finish(&self) {
         self.call.hang_up();
-        eventually(SOON, "each call has one CDR", || {
+        eventually(DEADLINE, "each call has one CDR", || {
             (self.cluster.any_api().cdrs()?.len() == self.tasks + 1).then_some(())
         });
         assert!(
@@ -179,7 +177,7 @@ fn every_kind_of_actor_returns_after_a_panic() {
         );
         assert!(restarts >= Some(1.0), "{kind}: {restarts:?}");
     }
-    eventually(SOON, "the alarm is raised", || centre.alarm("SW0130"));
+    eventually(DEADLINE, "the alarm is raised", || centre.alarm("SW0130"));
     centre.assert_working();
     assert_eq!(centre.carrier.registered(), registered + 1);
     centre.finish();
@@ -187,7 +185,7 @@ fn every_kind_of_actor_returns_after_a_panic() {
     let api = centre
         .cluster
         .api(centre.actor(("queue", "main"), |_, _| true));
-    eventually(SOON, "a crash loop fails the liveness check", || {
+    eventually(DEADLINE, "a crash loop fails the liveness check", || {
         api.post("/v1/actors/queue/main/crash", &json!({})).ok()?;
         (api.get("/health/live").ok()?.status == 503).then_some(())
     });
@@ -225,20 +223,26 @@ fn trunk_and_queue_alarms_cover_the_calls_of_all_nodes() {
             .find(|address| cluster.holder(*address) == node);
         phone
             .call(address.expect("each node has two"), "030123450")
-            .ended(SOON)
+            .ended(DEADLINE)
             .expect("it is rejected");
     }
     assert_eq!(
-        eventually(SOON, "three rejections", || centre.alarm("SW0634"))["count"],
+        eventually(DEADLINE, "three rejections", || centre.alarm("SW0634"))["count"],
         1
     );
 
     assert_eq!(centre.alarm("SW0624"), None, "no caller is lost yet");
     let _lost = phone.call(cluster.service(1), "4009");
-    eventually(SOON, "the dead end is reported", || centre.alarm("SW0624"));
+    eventually(DEADLINE, "the dead end is reported", || {
+        centre.alarm("SW0624")
+    });
 
     answers(&centre.gateway);
-    assert!(phone.call(cluster.service(1), "030123450").answered(SOON));
+    assert!(
+        phone
+            .call(cluster.service(1), "030123450")
+            .answered(DEADLINE)
+    );
     let overflow = Phone::new(
         IpAddr::from([127, 0, 0, 70]),
         "1009",
@@ -246,7 +250,7 @@ fn trunk_and_queue_alarms_cover_the_calls_of_all_nodes() {
         440,
     );
     assert_eq!(overflow.register(cluster.service(0), 300), Some(200));
-    eventually(SOON, "both alarms clear", || {
+    eventually(DEADLINE, "both alarms clear", || {
         centre
             .alarm("SW0634")
             .or(centre.alarm("SW0624"))

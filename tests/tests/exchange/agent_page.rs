@@ -8,10 +8,10 @@ use serde_json::json;
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::{Cluster, node_number};
+use strowger_tests::latency;
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(15);
 /// The page promises to go on with another node within a second; the rest is for a busy machine.
 const MOVED_MAX: Duration = Duration::from_millis(1_500);
 /// A caller who leaves at once has had no talk, and nothing is wrapped up.
@@ -25,22 +25,22 @@ pub(super) fn page(cluster: &Cluster, program: &Path) -> Browser {
     let mut page = Browser::start(program, (1024, 700));
     let node = cluster.api(1).base().to_owned();
     page.open(&format!("{node}/agent#token={}", token.trim()));
-    page.shows(SOON, "Signed out");
+    page.shows(DEADLINE, "Signed out");
     assert_eq!(page.run("location.hash"), "", "the token left the address");
     page
 }
 
 /// Waits for the agent's own state. The directory uses the same words for colleagues.
 pub(super) fn await_state(page: &mut Browser, state: &str) {
-    page.shows_in(SOON, "#state", state);
+    page.shows_in(DEADLINE, "#state", state);
 }
 
 /// A number clicked on another page is called only after a question.
 fn clicked_number_is_a_question(cluster: &Cluster, page: &mut Browser) {
     page.run("location.assign('/agent?dial=tel:%2B861020000010')");
-    page.shows(SOON, "Call +861020000010?");
+    page.shows(DEADLINE, "Call +861020000010?");
     page.press("Escape");
-    eventually(SOON, "the question is gone", || {
+    eventually(DEADLINE, "the question is gone", || {
         (page.run("document.querySelector('dialog') === null") == true).then_some(())
     });
     await_state(page, "Ready");
@@ -72,30 +72,26 @@ fn an_agent_works_in_a_browser_while_its_node_dies() {
     let town = "127.0.0.71".parse().expect("an address");
     let caller = Phone::new(town, "01020000010", "", 620);
     let call = caller.call(cluster.service(1), "4008");
-    println!("{}\n", page.shows(SOON, "王伟"));
-    let rings = phone.incoming(0, SOON).expect("the phone rings");
+    println!("{}\n", page.shows(DEADLINE, "王伟"));
+    let rings = phone.incoming(0, DEADLINE).expect("the phone rings");
     rings.answer();
     await_state(&mut page, "On call");
     page.shortcut("n");
     page.type_text("wants tea");
-    page.shows_in(SOON, "#noting", "Saved");
+    page.shows_in(DEADLINE, "#noting", "Saved");
     page.press("Escape");
     page.shortcut("k");
-    page.shows(SOON, "New: Complaint");
+    page.shows(DEADLINE, "New: Complaint");
     page.press("2");
     page.type_text("It leaks");
-    page.shows_in(SOON, "#case-draft", "Saved");
+    page.shows_in(DEADLINE, "#case-draft", "Saved");
     page.press("Escape");
 
     let killed = cluster.kill(1);
-    page.shows(SOON, "Reconnected");
+    page.shows(DEADLINE, "Reconnected");
     let took = killed.elapsed();
-    println!(
-        "another node serves the page {} ms after the kill",
-        took.as_millis()
-    );
-    assert!(took < MOVED_MAX, "{took:?}");
-    println!("{}\n", page.shows(SOON, "On call"));
+    latency::record("another node serves the page", took, MOVED_MAX);
+    println!("{}\n", page.shows(DEADLINE, "On call"));
     assert!(call.view().ended.is_none(), "the call was not touched");
 
     page.resize((400, 700));
@@ -103,24 +99,24 @@ fn an_agent_works_in_a_browser_while_its_node_dies() {
     let beyond = page.run(&format!("{root}.scrollWidth - {root}.clientWidth"));
     assert_eq!(beyond, 0, "the page fits beside another window");
     page.shortcut("x");
-    println!("{}\n", page.shows(SOON, "Wrap-up"));
-    assert!(call.ended(SOON).is_some());
+    println!("{}\n", page.shows(DEADLINE, "Wrap-up"));
+    assert!(call.ended(DEADLINE).is_some());
     page.shortcut("r");
     await_state(&mut page, "Ready");
     // It is not due yet.
     page.shortcut("v");
-    page.shows(SOON, "Complaint: It leaks");
+    page.shows(DEADLINE, "Complaint: It leaks");
     println!("the case that was typed before the kill is opened with the end of wrap-up");
     page.shortcut("p");
     await_state(&mut page, "Not ready");
-    eventually(SOON, "the exchange knows of the pause", || {
+    eventually(DEADLINE, "the exchange knows of the pause", || {
         let agents = cluster.any_api().list("/v1/agents")?;
         let mut agents = agents.iter().filter(|one| one["id"] == "a1");
         agents.any(|one| one["state"] == "paused").then_some(())
     });
     texts_stay_with_their_call(&cluster, &mut page, (&phone, &caller));
     cluster.kill(2);
-    page.shows(SOON, "No new calls");
+    page.shows(DEADLINE, "No new calls");
 }
 
 /// The next call rings in the middle of a note, and in the middle of the subject of a case.
@@ -133,7 +129,7 @@ fn texts_stay_with_their_call(
     await_state(page, "Ready");
     let next_rings = |page: &mut Browser, place: usize| {
         let call = caller.call(cluster.service(2), "4008");
-        let rings = phone.incoming(place, SOON).expect("the phone rings");
+        let rings = phone.incoming(place, DEADLINE).expect("the phone rings");
         await_state(page, "Ringing");
         (call, rings)
     };
@@ -155,10 +151,10 @@ fn texts_stay_with_their_call(
     end_talk(page);
     let (second, rings) = next_rings(page, 2);
     page.press_each(" dryer and more");
-    page.shows(SOON, "for the previous call");
+    page.shows(DEADLINE, "for the previous call");
     page.press("Escape");
     assert_eq!(page.run("document.getElementById('note').value"), "");
-    eventually(SOON, "the record has the whole note", || {
+    eventually(DEADLINE, "the record has the whole note", || {
         let records = json!(cluster.api(2).list("/v1/cdrs")?).to_string();
         records.contains("wants a dryer and more").then_some(())
     });
@@ -167,7 +163,7 @@ fn texts_stay_with_their_call(
     rings.answer();
     await_state(page, "On call");
     page.shortcut("k");
-    page.shows(SOON, "New: Complaint");
+    page.shows(DEADLINE, "New: Complaint");
     page.press("2");
     page.type_text("It is a");
     std::thread::sleep(TALK);
@@ -175,7 +171,7 @@ fn texts_stay_with_their_call(
     end_talk(page);
     let (_third, rings) = next_rings(page, 3);
     page.press_each("dryer");
-    page.shows(SOON, "Your text field has closed");
+    page.shows(DEADLINE, "Your text field has closed");
     assert!(rings.view().ended.is_none(), "no letter has declined it");
     println!("the rest of another text presses no key");
 }
@@ -183,10 +179,10 @@ fn texts_stay_with_their_call(
 /// Waits until the page and the phone have heard each other for a second more.
 pub(super) fn hear_each_other(page: &mut Browser, phone: &Baresip) {
     let before = phone.loud_tenths();
-    eventually(SOON, "the phone hears the page", || {
+    eventually(DEADLINE, "the phone hears the page", || {
         (phone.loud_tenths() >= before + 5).then_some(())
     });
-    eventually(SOON, "the page hears the phone", || {
+    eventually(DEADLINE, "the page hears the phone", || {
         let level = page.run("document.getElementById('heard').value");
         level.as_f64().filter(|level| *level > 0.02)
     });
@@ -213,25 +209,25 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
         tone_hz: 440,
         answers: false,
     });
-    assert!(phone.registers(SOON), "{}", phone.log());
+    assert!(phone.registers(DEADLINE), "{}", phone.log());
     let mut page = page(&cluster, &program);
     start_softphone(&mut page);
     let state = "document.getElementById('phone-state').textContent";
-    eventually(SOON, "the page is a phone", || {
+    eventually(DEADLINE, "the page is a phone", || {
         (page.run(state) == "ready").then_some(())
     });
 
     // A direct call reaches the softphone of a signed-out agent.
     phone.dial(&format!("sip:1001@{}", cluster.service(0).ip()));
-    println!("{}\n", page.shows(SOON, "Ringing"));
+    println!("{}\n", page.shows(DEADLINE, "Ringing"));
     page.shortcut("Enter");
     await_state(&mut page, "On call");
     hear_each_other(&mut page, &phone);
     println!("page and phone hear each other");
     page.shortcut("m");
-    page.shows(SOON, "Unmute");
+    page.shows(DEADLINE, "Unmute");
     // The fake microphone beeps at least once a second.
-    eventually(SOON, "the phone hears silence", || {
+    eventually(DEADLINE, "the phone hears silence", || {
         let before = phone.loud_tenths();
         std::thread::sleep(TALK);
         (phone.loud_tenths() == before).then_some(())
@@ -241,7 +237,7 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
     page.shortcut("Enter");
     let (code, _, error) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{error}");
-    page.shows(SOON, "Transfer");
+    page.shows(DEADLINE, "Transfer");
     hear_each_other(&mut page, &phone);
     println!("the page is unmuted");
 
@@ -251,11 +247,15 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
     };
     let node = owner(&cluster).expect("one call");
     cluster.kill(node);
-    eventually(SOON, "another node has the call", || {
+    eventually(DEADLINE, "another node has the call", || {
         owner(&cluster).filter(|now| *now != node)
     });
     hear_each_other(&mut page, &phone);
     println!("they go on after the node of their call was killed");
     page.shortcut("x");
-    assert!(phone.wait_for("CALL_CLOSED", SOON), "{:?}", phone.events());
+    assert!(
+        phone.wait_for("CALL_CLOSED", DEADLINE),
+        "{:?}",
+        phone.events()
+    );
 }

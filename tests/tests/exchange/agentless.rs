@@ -2,16 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_tests::cluster::{Cluster, GREETING_HZ, MUSIC_HZ};
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::apart::{answers, hears};
-
-const SOON: Duration = Duration::from_secs(60);
 
 pub(super) fn run(cluster: &Cluster, arguments: &[&str]) -> Value {
     let (code, out, error) = cluster.command(&[arguments, &["--json"][..]].concat());
@@ -20,7 +17,7 @@ pub(super) fn run(cluster: &Cluster, arguments: &[&str]) -> Value {
 }
 
 pub(super) fn task_when(cluster: &Cluster, number: &str, fits: impl Fn(&Value) -> bool) -> Value {
-    eventually(SOON, &format!("the task of {number} advances"), || {
+    eventually(DEADLINE, &format!("the task of {number} advances"), || {
         cluster
             .command_list(&["task", "list", "--number", number])
             .pop()
@@ -73,7 +70,9 @@ fn gateway() -> Phone {
 fn dial(cluster: &Cluster, gateway: &Phone, number: &str, is_silent: bool) -> Call {
     let before = gateway.calls().len();
     run(cluster, &["task", "add", "poll", "--number", number]);
-    let call = gateway.incoming(before, SOON).expect("the campaign dials");
+    let call = gateway
+        .incoming(before, DEADLINE)
+        .expect("the campaign dials");
     call.audio().set_muted(is_silent);
     call.audio().watch_for(GREETING_HZ);
     call.answer();
@@ -98,11 +97,11 @@ fn a_survey_collects_answers_and_leaves_a_voicemail() {
     );
     machine.audio().set_muted(true);
     respondent.audio().set_muted(false);
-    eventually(SOON, "the comment is being recorded", || {
+    eventually(DEADLINE, "the comment is being recorded", || {
         cluster.command_list(&["recording", "list"]).pop()
     });
     respondent.audio().reset();
-    eventually(SOON, "the respondent has spoken for 2 s", || {
+    eventually(DEADLINE, "the respondent has spoken for 2 s", || {
         (respondent.audio().counts().sent > 100).then_some(())
     });
     respondent.hang_up();
@@ -168,9 +167,9 @@ fn a_leader_failure_calls_nobody_twice() {
         &cluster,
         &["task", "import", "reminder", file.to_str().expect("UTF-8")],
     );
-    gateway.incoming(15, SOON).expect("the campaign dials");
+    gateway.incoming(15, DEADLINE).expect("the campaign dials");
     cluster.kill(cluster.leader());
-    let campaign = eventually(SOON, "the list is worked off", || {
+    let campaign = eventually(DEADLINE, "the list is worked off", || {
         let campaign = cluster.any_api().get("/v1/campaigns/reminder").ok()?.json;
         (campaign["due"] == 0 && campaign["dialling"] == 0).then_some(campaign)
     });

@@ -1,14 +1,11 @@
 //! Alarms reach operators as events and e-mail, and can be acknowledged.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::mailboxes::mail_server;
 
-const SOON: Duration = Duration::from_secs(40);
 const NODE_DOWN: &str = "SW0614";
 const NO_QUORUM: &str = "SW0605";
 
@@ -33,8 +30,10 @@ fn alarms_are_emitted_mailed_and_acknowledged() {
     });
     let mailbox = mailbox.expect("the mail server runs");
     let await_event = |cluster: &Cluster, kind: &str, code: &str| {
-        let mut events = eventually(SOON, "the event stream", || cluster.api(1).events("0").ok());
-        eventually(SOON, kind, || {
+        let mut events = eventually(DEADLINE, "the event stream", || {
+            cluster.api(1).events("0").ok()
+        });
+        eventually(DEADLINE, kind, || {
             std::iter::from_fn(|| events.poll().ok()?)
                 .find(|event| event["type"] == kind && event["code"] == code)
         })
@@ -48,12 +47,12 @@ fn alarms_are_emitted_mailed_and_acknowledged() {
     await_event(&cluster, "alarm.raised", NODE_DOWN);
     assert_eq!(cluster.command(&["alarm", "acknowledge", NODE_DOWN]).0, 0);
     await_event(&cluster, "alarm.acknowledged", NODE_DOWN);
-    eventually(SOON, "all nodes know", || {
+    eventually(DEADLINE, "all nodes know", || {
         acknowledged_by(&cluster, 2).filter(|by| *by == json!("admin"))
     });
 
     cluster.kill(2);
-    eventually(SOON, "e-mail without quorum", || {
+    eventually(DEADLINE, "e-mail without quorum", || {
         mailbox
             .try_iter()
             .find(|lines| lines.concat().contains(NO_QUORUM))
@@ -64,7 +63,7 @@ fn alarms_are_emitted_mailed_and_acknowledged() {
     await_event(&cluster, "alarm.cleared", NODE_DOWN);
     cluster.kill(3);
     assert_eq!(
-        eventually(SOON, "it recurs", || acknowledged_by(&cluster, 1)),
+        eventually(DEADLINE, "it recurs", || acknowledged_by(&cluster, 1)),
         Value::Null
     );
 }

@@ -6,9 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
-
-const SOON: Duration = Duration::from_secs(20);
+use strowger_tests::poll::{DEADLINE, eventually};
 
 /// The alarms with this code, as node `asked` reports them.
 fn alarms(cluster: &Cluster, asked: u64, code: &str) -> Option<Vec<Value>> {
@@ -18,11 +16,15 @@ fn alarms(cluster: &Cluster, asked: u64, code: &str) -> Option<Vec<Value>> {
 }
 
 pub(super) fn stands(cluster: &Cluster, asked: u64, code: &str) -> Value {
-    let alarm = eventually(SOON, &format!("{code} is an alarm at node {asked}"), || {
-        let mut alarms = alarms(cluster, asked, code)?;
-        assert!(alarms.len() < 2, "one cause, one line: {alarms:?}");
-        alarms.pop()
-    });
+    let alarm = eventually(
+        DEADLINE,
+        &format!("{code} is an alarm at node {asked}"),
+        || {
+            let mut alarms = alarms(cluster, asked, code)?;
+            assert!(alarms.len() < 2, "one cause, one line: {alarms:?}");
+            alarms.pop()
+        },
+    );
     println!("{alarm}");
     assert!(
         alarm["since_at"]
@@ -34,13 +36,13 @@ pub(super) fn stands(cluster: &Cluster, asked: u64, code: &str) -> Value {
 }
 
 pub(super) fn is_over(cluster: &Cluster, asked: u64, code: &str) {
-    eventually(SOON, &format!("{code} is over at node {asked}"), || {
+    eventually(DEADLINE, &format!("{code} is over at node {asked}"), || {
         alarms(cluster, asked, code)?.is_empty().then_some(())
     });
 }
 
 fn trunk(cluster: &Cluster, state: &str) {
-    eventually(SOON, &format!("the trunk is {state}"), || {
+    eventually(DEADLINE, &format!("the trunk is {state}"), || {
         let trunks = cluster.command_list(&["trunk", "list"]);
         (trunks.first()?["state"] == state).then_some(())
     });
@@ -64,7 +66,7 @@ fn dead_carrier_and_full_trunk_raise_alarms() {
     let carrier = Phone::at(carrier, "carrier", "", 440);
     trunk(&cluster, "up");
     is_over(&cluster, 1, "SW0617");
-    eventually(SOON, "nothing is wrong", || {
+    eventually(DEADLINE, "nothing is wrong", || {
         doctor_is_content(&cluster).then_some(())
     });
 
@@ -86,7 +88,7 @@ fn dead_carrier_and_full_trunk_raise_alarms() {
         lines.any(|line| line.contains("SW0617") && line.contains(words))
     };
     assert!(told("alarm"), "the log says when a carrier dies");
-    eventually(SOON, "the log says that it is back", || {
+    eventually(DEADLINE, "the log says that it is back", || {
         told("alarm cleared").then_some(())
     });
 
@@ -94,7 +96,7 @@ fn dead_carrier_and_full_trunk_raise_alarms() {
     let caller = Phone::new(address, "1001", &cluster.password("1001"), 620);
     assert_eq!(caller.register(cluster.service(0), 60), Some(200));
     let call = caller.call(cluster.service(0), "95550001");
-    assert!(call.answered(SOON));
+    assert!(call.answered(DEADLINE));
     assert_eq!(stands(&cluster, 3, "SW0616")["severity"], "critical");
     call.hang_up();
     is_over(&cluster, 3, "SW0616");
@@ -108,7 +110,7 @@ fn callers_without_agents_and_lost_nodes_raise_alarms() {
     let caller = Phone::new(address, "1001", &cluster.password("1001"), 620);
     assert_eq!(caller.register(cluster.service(0), 60), Some(200));
     let call = caller.call(cluster.service(0), "4008");
-    assert!(call.answered(SOON), "the queue answers with music");
+    assert!(call.answered(DEADLINE), "the queue answers with music");
     let alarm = stands(&cluster, 2, "SW0619");
     assert_eq!(alarm["severity"], "critical", "nobody is signed in");
     assert!(!doctor_is_content(&cluster));
@@ -122,7 +124,7 @@ fn callers_without_agents_and_lost_nodes_raise_alarms() {
         stands(&cluster, 2, "SW1223")["what"],
         "queue main: 1 waiting (threshold 1)"
     );
-    eventually(SOON, "load and RTT are measured", || {
+    eventually(DEADLINE, "load and RTT are measured", || {
         let nodes = cluster.api(2).list("/v1/nodes")?;
         let is_measured = |gauge: &str| nodes.iter().any(|node| node["usage"][gauge].is_u64());
         ["load_milli", "peer_rtt_us"]
@@ -164,7 +166,7 @@ fn callers_without_agents_and_lost_nodes_raise_alarms() {
     );
     cluster.restart(node);
     is_over(&cluster, other, "SW0614");
-    eventually(SOON, "nothing is wrong", || {
+    eventually(DEADLINE, "nothing is wrong", || {
         doctor_is_content(&cluster).then_some(())
     });
 }
@@ -257,7 +259,7 @@ fn without_a_majority_everything_says_that_no_calls_are_taken() {
     is_alone(&cluster, leader);
     cluster.kill(leader);
     cluster.restart_alone(others[0]);
-    eventually(SOON, "the interface is served", || {
+    eventually(DEADLINE, "the interface is served", || {
         cluster.api(others[0]).list("/v1/nodes")
     });
     is_alone(&cluster, others[0]);

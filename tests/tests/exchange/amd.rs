@@ -3,14 +3,13 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 use serde_json::json;
 use strowger_media::Clip;
 use strowger_media::amd::{AmdDetector, AmdPhase, AmdResult};
 use strowger_tests::asterisk::Asterisk;
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::unpacked::Unpacked;
 
 use super::agentless::{run, task_when};
@@ -209,7 +208,7 @@ fn compared_with_asterisk() {
                 ));
                 (id, detect(AmdPhase::Classify, &audio))
             });
-            let globals = eventually(Duration::from_secs(60), "AMD() has decided", || {
+            let globals = eventually(DEADLINE, "AMD() has decided", || {
                 let globals = asterisk.command("dialplan show globals");
                 ours.iter()
                     .all(|(id, _)| globals.contains(&format!("R{id}=")))

@@ -12,18 +12,16 @@ use std::cell::Cell;
 use std::io::Write;
 use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::process::Command;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs::{repository, run};
 
 use self::client::{Client, LIBRARIES, Message};
 
-const TIMEOUT: Duration = Duration::from_secs(30);
 const CALLER: &str = "+4940555777";
 
 #[test]
@@ -71,7 +69,7 @@ fn scopes(cluster: &Cluster, phones: &Phones, admin: &mut Client) {
     admin.event(&format!(
         "Newexten application=MixMonitor appdata={recording}"
     ));
-    eventually(TIMEOUT, "the id names a recording", || {
+    eventually(DEADLINE, "the id names a recording", || {
         api.download(&format!("/v1/recordings/{recording}")).ok()
     });
     let id = admin.event("VarSet variable=STROWGER_CALL")["value"].clone();
@@ -79,7 +77,7 @@ fn scopes(cluster: &Cluster, phones: &Phones, admin: &mut Client) {
         admin.ok(&format!(
             "MixMonitorMute Channel={channel} Direction=both State={state}"
         ));
-        eventually(TIMEOUT, expected, || {
+        eventually(DEADLINE, expected, || {
             api.list("/v1/calls")?
                 .into_iter()
                 .find(|call| call["id"] == id.as_str() && call["recording"] == expected)
@@ -99,7 +97,7 @@ fn scopes(cluster: &Cluster, phones: &Phones, admin: &mut Client) {
     assert!(zeta.list("Status").is_empty());
     assert_eq!(zeta.list("QueueStatus").len(), 1);
     agent.ok(&format!("Hangup Channel={}", dial["destchannel"]));
-    assert!(call.ended(TIMEOUT).is_some());
+    assert!(call.ended(DEADLINE).is_some());
     reader.event("AgentComplete reason=agent");
     assert!(!format!("{:?}", reader.log).contains(CALLER));
     acme.event("Hangup");
@@ -139,7 +137,7 @@ fn login_as(api: &Api, host: IpAddr, spec: &Value) -> (Client, String) {
         .as_str()
         .expect("a token")
         .to_owned();
-    eventually(TIMEOUT, "the token is applied", || {
+    eventually(DEADLINE, "the token is applied", || {
         api.with_token(&token).list("/v1/calls")
     });
     (Client::login(host, &token), token)
@@ -150,7 +148,7 @@ fn attended_transfers(phones: &Phones, admin: &mut Client) {
     for channels in [3, 4] {
         admin.take();
         let call = phones.carrier.call(phones.server, "4000");
-        assert!(call.answered(TIMEOUT));
+        assert!(call.answered(DEADLINE));
         let dial = phones.answer(admin, "1001");
         let first = phones.desks[0].calls().pop().expect("a call");
         if channels == 3 {
@@ -164,9 +162,9 @@ fn attended_transfers(phones: &Phones, admin: &mut Client) {
         } else {
             let second = phones.desks[0].call(phones.server, "1002");
             phones.answer(admin, "1002");
-            assert!(second.answered(TIMEOUT));
+            assert!(second.answered(DEADLINE));
             assert_eq!(first.refer_to(&second), Some(202));
-            assert!(second.ended(TIMEOUT).is_some());
+            assert!(second.ended(DEADLINE).is_some());
         }
         first.hang_up();
         admin.event("AttendedTransfer origtransfererchannel=PJSIP/1001 transfereechannel=PJSIP/carrier transfertargetchannel=PJSIP/1002");
@@ -216,7 +214,7 @@ fn a_slow_reader_is_disconnected() {
     let cluster = start();
     let mut other = Client::login(cluster.service(0).ip(), cluster.token());
     let mut slow = TcpStream::connect((cluster.service(0).ip(), 5038)).expect("it listens");
-    slow.set_write_timeout(Some(TIMEOUT * 2)).expect("a socket");
+    slow.set_write_timeout(Some(DEADLINE)).expect("a socket");
     write!(slow, "Action: Login\r\nSecret: {}\r\n\r\n", cluster.token()).expect("connected");
     let requests = "Action: ListCommands\r\n\r\n".repeat(1_000);
     let error =
@@ -239,7 +237,7 @@ fn reconnecting_clients_find_the_same_channels() {
     let talking = phones.carrier.call(phones.server, "4000");
     phones.answer(&mut clients[0], "1001");
     let waiting = phones.carrier.call(phones.server, "4000");
-    assert!(talking.answered(TIMEOUT) && waiting.answered(TIMEOUT));
+    assert!(talking.answered(DEADLINE) && waiting.answered(DEADLINE));
     let ids = |client: &mut Client| -> Vec<[String; 3]> {
         client
             .list("CoreShowChannels")
@@ -333,7 +331,7 @@ impl Phones {
             self.desks.get(index).unwrap_or(&self.carrier),
             &self.seen[index],
         );
-        let call = eventually(TIMEOUT, "it rings", || {
+        let call = eventually(DEADLINE, "it rings", || {
             phone
                 .calls()
                 .into_iter()

@@ -14,10 +14,9 @@ use strowger_tests::apart::{Apart, phones, service};
 use strowger_tests::api::Api;
 use strowger_tests::cluster::{MUSIC_HZ, node_number};
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::talks::Talks;
 
-pub(super) const SOON: Duration = Duration::from_secs(15);
 /// The port of the device that takes all calls to extensions 3001 and up.
 const DEVICE_PORT: u16 = 6_060;
 
@@ -42,13 +41,13 @@ pub(super) fn answers(phone: &Phone) {
 }
 
 pub(super) fn hears(call: &Call, hz: u32, what: &str) {
-    call.wait(SOON, |_| call.audio().hears(hz))
+    call.wait(DEADLINE, |_| call.audio().hears(hz))
         .unwrap_or_else(|| panic!("{what}: {:?} {:?}", call.view(), call.audio().counts()));
 }
 
 fn one_record(api: &Api, number: &str) {
     let own = |row: &Value| row["from"] == number;
-    let rows = eventually(SOON, &format!("{number} has its record"), || {
+    let rows = eventually(DEADLINE, &format!("{number} has its record"), || {
         let rows: Vec<Value> = api.cdrs()?.into_iter().filter(own).collect();
         (!rows.is_empty()).then_some(rows)
     });
@@ -77,36 +76,36 @@ fn calls_in_every_state_go_on_at_the_addresses_of_the_survivors() {
     let (caller, called) = (phone(living, "1007", 440), phone(living, "1008", 620));
     answers(&called);
     let talking = caller.call(dying, "1008");
-    assert!(talking.answered(SOON), "{:?}", talking.view());
-    let talked_to = called.incoming(0, SOON).expect("it was answered there");
+    assert!(talking.answered(DEADLINE), "{:?}", talking.view());
+    let talked_to = called.incoming(0, DEADLINE).expect("it was answered there");
     hears(&talking, 620, "the caller hears");
     hears(&talked_to, 440, "the called hears");
     let (holder, held) = (phone(living, "1005", 440), phone(living, "1006", 620));
     answers(&held);
     let holding = holder.call(dying, "1006");
-    assert!(holding.answered(SOON), "{:?}", holding.view());
-    let held_call = held.incoming(0, SOON).expect("it was answered there");
+    assert!(holding.answered(DEADLINE), "{:?}", holding.view());
+    let held_call = held.incoming(0, DEADLINE).expect("it was answered there");
     assert_eq!(holding.hold(), Some(200));
     hears(&held_call, MUSIC_HZ, "who is held hears music");
 
     println!("an extension rings; one caller is offered to an agent, another waits");
     let (ringing, rung) = (phone(living, "1003", 440), phone(living, "1004", 620));
     let unanswered = ringing.call(dying, "1004");
-    let first_ring = rung.incoming(0, SOON).expect("it rings");
+    let first_ring = rung.incoming(0, DEADLINE).expect("it rings");
     unanswered
-        .wait(SOON, |view| view.phase == Phase::Ringing)
+        .wait(DEADLINE, |view| view.phase == Phase::Ringing)
         .expect("the caller hears it ring");
     let agent = phone(living, "1001", 700);
     let (code, _, err) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{err}");
     let first = Phone::new(phones(), "5550001", "", 500);
     let queued = first.call(dying, "4008");
-    assert!(queued.answered(SOON), "{:?}", queued.view());
+    assert!(queued.answered(DEADLINE), "{:?}", queued.view());
     let second = Phone::new(phones(), "5550002", "", 540);
     let waiting = second.call(dying, "4008");
-    assert!(waiting.answered(SOON), "{:?}", waiting.view());
+    assert!(waiting.answered(DEADLINE), "{:?}", waiting.view());
     hears(&waiting, MUSIC_HZ, "who waits hears music");
-    let offer = agent.incoming(0, SOON).expect("the call is offered");
+    let offer = agent.incoming(0, DEADLINE).expect("the call is offered");
 
     println!("node {victim}, the leader, is killed");
     let stand = [
@@ -117,21 +116,25 @@ fn calls_in_every_state_go_on_at_the_addresses_of_the_survivors() {
     }
     let killed_at = cluster.kill(victim);
 
-    let again = agent.incoming(1, SOON).expect("offered again");
+    let again = agent.incoming(1, DEADLINE).expect("offered again");
     let rings_ms = killed_at.elapsed().as_millis();
     println!("  the agent's phone rings again {rings_ms} ms after the kill");
-    offer.ended(SOON).expect("the first ringing was cancelled");
+    offer
+        .ended(DEADLINE)
+        .expect("the first ringing was cancelled");
     again.answer();
     hears(&queued, 700, "caller and agent talk");
     hears(&again, 500, "agent and caller talk");
     hears(&waiting, MUSIC_HZ, "who waits hears music still");
 
-    let second_ring = rung.incoming(1, SOON).expect("the extension rings again");
+    let second_ring = rung
+        .incoming(1, DEADLINE)
+        .expect("the extension rings again");
     first_ring
-        .ended(SOON)
+        .ended(DEADLINE)
         .expect("the first ringing was cancelled");
     second_ring.answer();
-    assert!(unanswered.answered(SOON), "{:?}", unanswered.view());
+    assert!(unanswered.answered(DEADLINE), "{:?}", unanswered.view());
     hears(&unanswered, 620, "the extension is heard");
     hears(&second_ring, 440, "the caller is heard");
 
@@ -155,18 +158,20 @@ fn calls_in_every_state_go_on_at_the_addresses_of_the_survivors() {
 
     println!("each call is ended by another side, and leaves one record");
     second_ring.hang_up();
-    unanswered.ended(SOON).expect("the caller is told");
+    unanswered.ended(DEADLINE).expect("the caller is told");
     holding.hang_up();
-    held_call.ended(SOON).expect("the other side is told");
+    held_call.ended(DEADLINE).expect("the other side is told");
     talked_to.hang_up();
-    talking.ended(SOON).expect("the caller is told");
+    talking.ended(DEADLINE).expect("the caller is told");
     again.hang_up();
-    queued.ended(SOON).expect("the caller is told");
-    let next = agent.incoming(2, SOON).expect("the second caller's turn");
+    queued.ended(DEADLINE).expect("the caller is told");
+    let next = agent
+        .incoming(2, DEADLINE)
+        .expect("the second caller's turn");
     next.answer();
     hears(&waiting, 700, "the second caller is served");
     waiting.hang_up();
-    next.ended(SOON).expect("the agent is told");
+    next.ended(DEADLINE).expect("the agent is told");
     for number in ["1003", "1005", "1007", "5550001", "5550002"] {
         one_record(&api, number);
     }
@@ -185,7 +190,7 @@ fn calls_in_every_state_go_on_at_the_addresses_of_the_survivors() {
     cluster.run(victim);
     cluster.wait_at_home();
     let later = caller.call(dying, "1008");
-    assert!(later.answered(SOON), "{:?}", later.view());
+    assert!(later.answered(DEADLINE), "{:?}", later.view());
     hears(&later, 620, "heard by way of the node that came back");
     later.hang_up();
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -204,28 +209,28 @@ fn called_phone_is_heard_after_the_node_of_its_address_died() {
             let called = phone(service(victim), user, 620);
             answers(&called);
             let call = caller.call(service(survivor), user);
-            assert!(call.answered(SOON), "{:?}", call.view());
+            assert!(call.answered(DEADLINE), "{:?}", call.view());
             hears(&call, 620, "the caller hears");
-            let end = called.incoming(0, SOON).expect("it was answered there");
+            let end = called.incoming(0, DEADLINE).expect("it was answered there");
             (called, call, end)
         });
     // As behind a NAT, it answers no question from another address.
     unreached.set_policy(Policy::Silent);
     cluster.kill(victim);
-    eventually(SOON, "the phone is told another address", || {
+    eventually(DEADLINE, "the phone is told another address", || {
         (called.changes_seen() == 1).then_some(())
     });
     assert_eq!(talked_to.hold(), Some(200));
     hears(&talking, MUSIC_HZ, "who is held hears music");
     assert_eq!(talked_to.resume(), Some(200));
     talked_to.hang_up();
-    talking.ended(SOON).expect("the caller is told");
+    talking.ended(DEADLINE).expect("the caller is told");
 
     assert_eq!(unreached.changes_seen(), 0, "its talk is not put at risk");
     other.audio().forget();
     hears(&other, 620, "they talk on");
     other.hang_up();
-    its_end.ended(SOON).expect("the called is told");
+    its_end.ended(DEADLINE).expect("the called is told");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -255,16 +260,20 @@ fn a_drained_node_keeps_its_address_and_gives_its_calls_away() {
     assert_eq!(calls_of(&cluster, node), Some(CALLS as u64));
     let (code, _, err) = cluster.command(&["node", "drain", &node.to_string()]);
     assert_eq!(code, 0, "{err}");
-    eventually(SOON, "the node has no calls any more", || {
+    eventually(DEADLINE, "the node has no calls any more", || {
         (calls_of(&cluster, node)? == 0).then_some(())
     });
-    eventually(SOON, "every phone has been told another address", || {
-        let elsewhere = |end: &Call| {
-            let audio = end.view().peer_audio;
-            audio.is_some_and(|audio| audio.ip() != service(node).ip())
-        };
-        talks.ends.iter().all(elsewhere).then_some(())
-    });
+    eventually(
+        DEADLINE,
+        "every phone has been told another address",
+        || {
+            let elsewhere = |end: &Call| {
+                let audio = end.view().peer_audio;
+                audio.is_some_and(|audio| audio.ip() != service(node).ip())
+            };
+            talks.ends.iter().all(elsewhere).then_some(())
+        },
+    );
     std::thread::sleep(Duration::from_secs(1));
     println!(
         "drained: {CALLS} calls heard nothing for at most {:.0} ms",
@@ -272,7 +281,7 @@ fn a_drained_node_keeps_its_address_and_gives_its_calls_away() {
     );
     cluster.wait_at_home();
     talks.end();
-    let records = eventually(SOON, "each call has its record", || {
+    let records = eventually(DEADLINE, "each call has its record", || {
         let records = cluster.any_api().cdrs();
         records.filter(|rows| rows.len() >= CALLS)
     });

@@ -8,11 +8,10 @@ use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file, verb};
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::seaweedfs::SeaweedFs;
 use strowger_tests::tone;
 
-const SOON: Duration = Duration::from_secs(90);
 const CALLER: &str = "+4930555001";
 const SITE: &str = r#"
 [[trunk]]
@@ -50,7 +49,7 @@ fn recorded(nodes: u8, mut environment: Vec<(String, String)>) -> (Cluster, Stri
     let caller = Phone::at(([127, 0, 0, 50], 5070).into(), CALLER, "", 440);
     caller
         .call(cluster.service(0), "4001")
-        .ended(SOON)
+        .ended(DEADLINE)
         .expect("the callee hangs up");
     let id = cluster.command_list(&["recording", "list"])[0]["id"]
         .as_str()
@@ -72,7 +71,7 @@ fn has_alarm(cluster: &Cluster) -> bool {
 
 /// Waits until no node has a local copy, and returns the name of the object.
 fn archived(cluster: &Cluster, id: &str) -> String {
-    eventually(SOON, "the local copies are deleted", || {
+    eventually(DEADLINE, "the local copies are deleted", || {
         let count = |node| {
             std::fs::read_dir(cluster.dir().join(format!("n{node}/data/recordings")))
                 .map_or(0, Iterator::count)
@@ -129,14 +128,14 @@ fn s3_archive_is_reached_by_playback_hold_and_erasure() {
         .api(1)
         .post(&format!("/v1/recordings/{id}/play"), &play)
         .expect("node 1 is up");
-    let playback = phone.incoming(1, SOON).expect("it rings");
+    let playback = phone.incoming(1, DEADLINE).expect("it rings");
     playback
-        .wait(SOON, |_| playback.audio().hears(440))
+        .wait(DEADLINE, |_| playback.audio().hears(440))
         .expect("the caller is heard");
 
     run(&["recording", "hold", &id]);
     run(&["customer", "erase", "--number", CALLER, "--yes"]);
-    eventually(SOON, "the erasure has finished", || {
+    eventually(DEADLINE, "the erasure has finished", || {
         cluster
             .api(1)
             .list("/v1/erasures")?
@@ -145,7 +144,7 @@ fn s3_archive_is_reached_by_playback_hold_and_erasure() {
     });
     assert_plays(&cluster.api(2), &id);
     run(&["recording", "release", &id]);
-    eventually(SOON, "the object is deleted", || {
+    eventually(DEADLINE, "the object is deleted", || {
         store.object(&name).is_none().then_some(())
     });
 }
@@ -166,7 +165,7 @@ fn erasure_waits_for_object_lock_and_deletes_every_version() {
             .0,
         0
     );
-    eventually(SOON, "the alarm quotes the store", || {
+    eventually(DEADLINE, "the alarm quotes the store", || {
         cluster
             .command(&["alarm", "list", "--json"])
             .1
@@ -184,7 +183,7 @@ fn erasure_waits_for_object_lock_and_deletes_every_version() {
     );
 
     store.set_legal_hold(&name, "OFF");
-    eventually(SOON, "the deletion", || {
+    eventually(DEADLINE, "the deletion", || {
         (!is_pending() && !has_alarm(&cluster)).then_some(())
     });
     assert_eq!(store.versions(&name), 0);
@@ -198,7 +197,7 @@ fn local_copies_stay_until_the_directory_works() {
         3,
         vec![("STROWGER__ARCHIVE__DIRECTORY".to_owned(), text(&share))],
     );
-    eventually(SOON, "the alarm", || has_alarm(&cluster).then_some(()));
+    eventually(DEADLINE, "the alarm", || has_alarm(&cluster).then_some(()));
     let size = assert_plays(&cluster.api(1), &id);
     let taken = verb(
         "backup",
@@ -216,7 +215,7 @@ fn local_copies_stay_until_the_directory_works() {
     std::fs::create_dir(&share).expect("the folder is writable");
     let object = share.join(archived(&cluster, &id));
     assert_eq!(assert_plays(&cluster.api(1), &id), size);
-    eventually(SOON, "the alarm clears", || {
+    eventually(DEADLINE, "the alarm clears", || {
         (!has_alarm(&cluster)).then_some(())
     });
     std::fs::write(&object, "OggS").expect("the folder is writable");
@@ -236,7 +235,7 @@ fn local_copies_stay_until_the_directory_works() {
             .map(|answer| answer.status),
         Ok(200)
     );
-    eventually(SOON, "the object is deleted", || {
+    eventually(DEADLINE, "the object is deleted", || {
         (!object.exists()).then_some(())
     });
 

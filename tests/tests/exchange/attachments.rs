@@ -2,19 +2,17 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file, verb};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
 use crate::backup::{flip, invite, text};
 use crate::continuous_backup::{Offsite, archived, fails, files, succeeds};
 
-const SOON: Duration = Duration::from_secs(90);
 const SECRET: &str = "0123456789abcdef0123";
 const CONNECTOR: &str = "[[connector]]\nname = 'im'\nqueue = 'main'\nurl = 'http://127.0.0.1:4790/'\ninside = true\nsecret_file = 'im.secret'\n";
 
@@ -32,7 +30,7 @@ fn start(nodes: u8) -> Cluster {
 
 /// Retries across a failover.
 fn post(api: &Api, path: &str, body: &Value) -> Value {
-    let response = eventually(SOON, path, || {
+    let response = eventually(DEADLINE, path, || {
         api.post(path, body)
             .ok()
             .filter(|response| response.status < 500)
@@ -84,20 +82,20 @@ impl Attached {
     }
 
     fn wait_on(&self, node_file: &Path) {
-        eventually(SOON, "the node has a replica", || {
+        eventually(DEADLINE, "the node has a replica", || {
             self.is_on(node_file).then_some(())
         });
     }
 
     fn wait_deleted(&self, node_file: &Path) {
-        eventually(SOON, "the file is deleted", || {
+        eventually(DEADLINE, "the file is deleted", || {
             (!self.path(node_file).exists()).then_some(())
         });
     }
 
     fn assert_served(&self, api: &Api) {
         assert!(
-            eventually(SOON, "a download", || api.download(&self.route()).ok()) == self.content
+            eventually(DEADLINE, "a download", || api.download(&self.route()).ok()) == self.content
         );
     }
 }
@@ -249,13 +247,13 @@ fn attachments_survive_a_node_and_are_erased_from_it() {
 
     // The stopped node has the only replica.
     cluster.kill(3);
-    eventually(SOON, "the node is down", || {
+    eventually(DEADLINE, "the node is down", || {
         (cluster.api(1).get("/v1/nodes/3").ok()?.json["state"] == "down").then_some(())
     });
     for node in &nodes[..2] {
         fs::remove_file(kept.path(node)).expect("stored");
     }
-    eventually(SOON, "the removal is refused", || {
+    eventually(DEADLINE, "the removal is refused", || {
         let (code, _, error) = cluster.command(&["node", "remove", "3"]);
         assert_ne!(code, 0);
         error.contains("1 missing").then_some(())
@@ -294,10 +292,12 @@ fn a_new_node_fetches_attachments_and_reports_lost_ones() {
                 .any(|alarm| alarm["code"] == "SW1177"),
         )
     };
-    eventually(SOON, "SW1177 is raised", || has_alarm().filter(|is| *is));
+    eventually(DEADLINE, "SW1177 is raised", || {
+        has_alarm().filter(|is| *is)
+    });
     fs::write(lost.path(&first), &lost.content).expect("writable");
     lost.wait_on(&second);
-    eventually(SOON, "SW1177 clears", || has_alarm().filter(|is| !is));
+    eventually(DEADLINE, "SW1177 clears", || has_alarm().filter(|is| !is));
 
     // The peer cannot create its replica.
     let directory = second.with_file_name("data/attachments");
@@ -311,7 +311,7 @@ fn a_new_node_fetches_attachments_and_reports_lost_ones() {
         (refused.status, &refused.json["error"]["code"]),
         (503, &json!("SW1175"))
     );
-    eventually(SOON, "the refused upload is collected", || {
+    eventually(DEADLINE, "the refused upload is collected", || {
         (files(kept.path(&first).parent()?).len() == 2).then_some(())
     });
 }

@@ -11,10 +11,10 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file, verb};
 use strowger_tests::dice::Dice;
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
+use strowger_tests::process::Process;
 use strowger_tests::single::{Single, strowgerd, timed};
 
-const SOON: Duration = Duration::from_secs(15);
 /// The voice of all phones here.
 const VOICE_HZ: u32 = 440;
 /// A mailbox, and a number for it.
@@ -36,30 +36,30 @@ pub(crate) fn phone(last: u8, user: &str, password: &str) -> Phone {
 /// Speaks into the mailbox for some seconds, and waits until the message is saved.
 pub(crate) fn leave_message(caller: &Phone, cluster: &Cluster) {
     let call = caller.call(cluster.service(0), "4000");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     // Behind the greeting.
     call.audio().dial("#");
     std::thread::sleep(Duration::from_millis(3_500));
     call.audio().dial("#");
-    eventually(SOON, "the message is there", || {
+    eventually(DEADLINE, "the message is there", || {
         let messages = cluster.api(1).list("/v1/mailboxes/1004")?;
         (messages.len() == 1).then_some(())
     });
     call.hang_up();
-    call.ended(SOON).expect("the call ends");
+    call.ended(DEADLINE).expect("the call ends");
 }
 
 /// Calls the mailbox of this phone, whose message must be heard.
 pub(crate) fn hears_message(owner: &Phone, server: SocketAddr) {
     assert_eq!(owner.register(server, 600), Some(200));
     let call = owner.call(server, "*97");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     // Behind the count, and behind the number of the caller.
     call.audio().dial("11");
-    let heard = call.wait(SOON, |_| call.audio().hears(VOICE_HZ));
+    let heard = call.wait(DEADLINE, |_| call.audio().hears(VOICE_HZ));
     assert!(heard.is_some(), "{:?}", call.audio().counts());
     call.hang_up();
-    call.ended(SOON).expect("the call ends");
+    call.ended(DEADLINE).expect("the call ends");
 }
 
 pub(crate) fn text(path: &Path) -> &str {
@@ -87,9 +87,9 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     let service = cluster.service(0);
     let caller = phone(86, "5550001", "");
     let heard = caller.call(service, "4008");
-    assert!(heard.answered(SOON), "{:?}", heard.view());
+    assert!(heard.answered(DEADLINE), "{:?}", heard.view());
     heard.hang_up();
-    heard.ended(SOON).expect("the call ends");
+    heard.ended(DEADLINE).expect("the call ends");
     leave_message(&caller, &cluster);
     let owner = phone(89, "1004", &cluster.password("1004"));
     let one = phone(87, "2001", "precious");
@@ -101,10 +101,10 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
         talk: None,
     });
     let talking = one.call(service, "1002");
-    assert!(talking.answered(SOON), "{:?}", talking.view());
+    assert!(talking.answered(DEADLINE), "{:?}", talking.view());
     let waiting = caller.call(service, "4008");
-    assert!(waiting.answered(SOON), "{:?}", waiting.view());
-    eventually(SOON, "two calls live and two are recorded", || {
+    assert!(waiting.answered(DEADLINE), "{:?}", waiting.view());
+    eventually(DEADLINE, "two calls live and two are recorded", || {
         let (calls, cdrs) = (cluster.api(1).list("/v1/calls")?, cluster.api(1).cdrs()?);
         (calls.len() == 2 && cdrs.len() == 2).then_some(())
     });
@@ -115,7 +115,7 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     let taken = verb("backup", &own, &["--to", text(&to), "--key-to", text(&key)]);
     println!("{}", taken.1.trim());
     assert_eq!(taken.0, 0, "{}", taken.2);
-    eventually(SOON, "every node knows when it was taken", || {
+    eventually(DEADLINE, "every node knows when it was taken", || {
         let shown = cluster.api(2).get("/v1/cluster").ok()?.json;
         (shown["backup_at"].is_string() && shown["key_saved"] == true).then_some(())
     });
@@ -141,7 +141,7 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     // The backup has disturbed no call.
     assert!(talking.view().ended.is_none() && waiting.view().ended.is_none());
     talking.hang_up();
-    talking.ended(SOON).expect("the call ends");
+    talking.ended(DEADLINE).expect("the call ends");
     cluster.stop();
 
     // An incomplete backup is refused, and the file named.
@@ -228,7 +228,7 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     let joined = verb("join", &second, &["--token", &token]);
     assert_eq!(joined.0, 0, "{}", joined.2);
     let second = Daemon::run(&second, 2);
-    eventually(SOON, "both vote", || {
+    eventually(DEADLINE, "both vote", || {
         let nodes = second.api().list("/v1/nodes")?;
         let up = nodes.iter().filter(|node| node["state"] == "up").count();
         let learners = nodes.iter().any(|node| node["role"] == "learner");
@@ -236,19 +236,19 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     });
     // Passwords are valid in both clusters: an imported one and a generated one.
     for service in cluster.sip() {
-        eventually(SOON, "the address is served", || {
+        eventually(DEADLINE, "the address is served", || {
             (one.register(*service, 600) == Some(200)).then_some(())
         });
         assert_eq!(other.register(*service, 600), Some(200), "{service}");
     }
     let call = one.call(cluster.service(1), "1002");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
-    call.ended(SOON).expect("the call ends");
+    call.ended(DEADLINE).expect("the call ends");
     let greeted = caller.call(cluster.service(1), "4008");
-    assert!(greeted.answered(SOON), "{:?}", greeted.view());
+    assert!(greeted.answered(DEADLINE), "{:?}", greeted.view());
     greeted
-        .wait(SOON, |_| {
+        .wait(DEADLINE, |_| {
             greeted.audio().hears(strowger_tests::cluster::GREETING_HZ)
         })
         .expect("the sound files came along");
@@ -256,9 +256,12 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     hears_message(&owner, cluster.service(1));
 
     // A node of the old cluster, started at its old address, reaches no other node.
-    let old = Daemon::try_run(&cluster.dir().join("n3/node.toml"));
+    let old = Process::spawn(&strowger_tests::daemon::command(
+        "run",
+        &cluster.node_file(3),
+    ));
     eventually(
-        SOON,
+        DEADLINE,
         "it finds strangers at the addresses of its peers",
         || {
             let log = cluster.log(3);
@@ -275,7 +278,7 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
 
 pub(crate) fn invite(api: &strowger_tests::api::Api) -> (String, Value) {
     let wish = serde_json::json!({ "ttl_s": 600 });
-    eventually(SOON, "an invitation", || {
+    eventually(DEADLINE, "an invitation", || {
         let answer = api.post("/v1/nodes/invite", &wish).ok()?;
         let token = answer.json["token"].as_str()?.to_owned();
         Some((token, answer.json))

@@ -7,11 +7,10 @@ use std::time::Duration;
 
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::programs::{run, strowgerd};
 use strowger_tests::torture;
 
-const SOON: Duration = Duration::from_secs(10);
 /// The messages of RFC 4475 §3.1.1, which are unusual but valid.
 const VALID: &[&str] = &[
     "wsinv",
@@ -204,7 +203,7 @@ fn a_node_file_or_token_that_is_wrong() {
     let seen = run_with(&cluster.dir().join("n1/nowhere.toml"));
     assert!(matches!(seen.0, 3 | 5), "a missing node file: {seen:?}");
 
-    let answers = within_time(SOON, || {
+    let answers = within_time(DEADLINE, || {
         cluster
             .api(1)
             .get("/health/ready")
@@ -230,7 +229,7 @@ fn a_full_port_pool_is_refused_and_recovers() {
         .collect();
     std::fs::write(&path, small).expect("a temporary folder");
     cluster.restart(number);
-    let server: SocketAddr = eventually(SOON, "node 2 holds an address again", || {
+    let server: SocketAddr = eventually(DEADLINE, "node 2 holds an address again", || {
         cluster
             .sip()
             .iter()
@@ -246,7 +245,7 @@ fn a_full_port_pool_is_refused_and_recovers() {
     let mut calls = Vec::new();
     let refused = (0..12).find_map(|_| {
         let call = phone.call(server, "4008");
-        if call.answered(SOON) {
+        if call.answered(DEADLINE) {
             calls.push(call);
             return None;
         }
@@ -259,19 +258,19 @@ fn a_full_port_pool_is_refused_and_recovers() {
     }
     let serves = || {
         let call = phone.call(server, "4008");
-        let answered = call.answered(SOON);
+        let answered = call.answered(DEADLINE);
         call.hang_up();
         answered.then_some(())
     };
-    eventually(SOON, "the ports come back", serves);
+    eventually(DEADLINE, "the ports come back", serves);
 
     // An extension has a quarter of the ports, in a trusted network too: enough for one call.
     let trusted = "127.0.0.1".parse().expect("an address");
     let extension = Phone::new(trusted, "1003", &cluster.password("1003"), 500);
     let first = extension.call(server, "4008");
-    assert!(first.answered(SOON), "{:?}", first.view());
-    let second = extension.call(server, "4008").ended(SOON);
+    assert!(first.answered(DEADLINE), "{:?}", first.view());
+    let second = extension.call(server, "4008").ended(DEADLINE);
     assert_eq!(second.and_then(|view| view.status), Some(403));
-    eventually(SOON, "others have ports", serves);
+    eventually(DEADLINE, "others have ports", serves);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

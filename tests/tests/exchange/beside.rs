@@ -6,11 +6,9 @@ use std::time::Duration;
 
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::apart::hears;
-
-const SOON: Duration = Duration::from_secs(10);
 
 /// The far end of a trunk, which answers every call.
 fn far_end(address: &str, number: &str, tone_hz: u32) -> Phone {
@@ -28,13 +26,13 @@ fn far_end(address: &str, number: &str, tone_hz: u32) -> Phone {
 fn talk(cluster: &Cluster, from: (&Phone, u32), number: &str, to: (&Phone, u32)) -> [String; 3] {
     let before = to.0.calls().len();
     let call = from.0.call(cluster.service(0), number);
-    assert!(call.answered(SOON), "{number}: {:?}", call.view());
-    let taken = to.0.incoming(before, SOON).expect("it arrived there");
+    assert!(call.answered(DEADLINE), "{number}: {:?}", call.view());
+    let taken = to.0.incoming(before, DEADLINE).expect("it arrived there");
     hears(&call, to.1, "the far end");
     hears(&taken, from.1, "the caller");
     let invite = taken.peer_message();
     call.hang_up();
-    taken.ended(SOON).expect("the far end is told");
+    taken.ended(DEADLINE).expect("the far end is told");
     let user = |uri: &str| {
         let user = uri
             .split("sip:")
@@ -52,7 +50,7 @@ fn talk(cluster: &Cluster, from: (&Phone, u32), number: &str, to: (&Phone, u32))
 
 #[test]
 fn calls_pass_from_one_trunk_to_the_other_and_back() {
-    let cluster = Cluster::start("beside.toml");
+    let cluster = Cluster::single("beside.toml");
     let old = far_end("127.0.0.50:5070", "1005", 440);
     let telco = far_end("127.0.0.51:5070", "+4930123450", 620);
     let (old, telco) = ((&old, 440), (&telco, 620));
@@ -65,10 +63,10 @@ fn calls_pass_from_one_trunk_to_the_other_and_back() {
     // The old exchange has this number itself, and the carrier's callers may not call outside.
     for (phone, number, status) in [(old.0, "1006", 404), (telco.0, "030999999", 404)] {
         let refused = phone.call(cluster.service(1), number);
-        let view = refused.ended(SOON).expect("it is refused");
+        let view = refused.ended(DEADLINE).expect("it is refused");
         assert_eq!(view.status, Some(status), "{number}");
     }
-    let records = eventually(SOON, "the refused call has a record", || {
+    let records = eventually(DEADLINE, "the refused call has a record", || {
         cluster.any_api().cdrs().filter(|records| records.len() > 2)
     });
     let mut dialled: Vec<_> = records.iter().map(|row| row["to"].clone()).collect();

@@ -11,13 +11,13 @@ use serde_json::{Value, json};
 use strowger_tests::bot::{Bot, incoming};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::{ServerConfig, ServerConnection, StreamOwned};
 
-use crate::company_network::{SOON, Server, apply, has_namespace, self_signed, succeed};
+use crate::company_network::{Server, apply, has_namespace, self_signed, succeed};
 
 const CALLER_HZ: u32 = 440;
 const AGENT_HZ: u32 = 700;
@@ -131,7 +131,7 @@ impl Scene {
     }
 
     fn shows(&self, path: &str, text: &str) {
-        eventually(SOON, &format!("{path} has {text}"), || {
+        eventually(DEADLINE, &format!("{path} has {text}"), || {
             self.cluster
                 .any_api()
                 .get(path)
@@ -143,11 +143,11 @@ impl Scene {
     /// Checks that the only call has fallen back, and why, and ends it.
     fn falls_back(&self, call: &Call, reason: &str) {
         let calls = || self.cluster.any_api().list("/v1/calls");
-        let row = eventually(SOON, reason, || {
+        let row = eventually(DEADLINE, reason, || {
             calls()?.into_iter().find(|row| row["queue"] == "fallback")
         });
         call.hang_up();
-        eventually(SOON, "the call ends", || calls().filter(Vec::is_empty));
+        eventually(DEADLINE, "the call ends", || calls().filter(Vec::is_empty));
         let why = self.run(&format!("why {}", row["id"].as_str().expect("an id")));
         assert!(
             why.split_whitespace()
@@ -165,7 +165,7 @@ impl Scene {
 }
 
 fn hears(call: &Call, hz: u32) {
-    eventually(SOON, &format!("the caller hears {hz} Hz"), || {
+    eventually(DEADLINE, &format!("the caller hears {hz} Hz"), || {
         call.audio().hears(hz).then_some(())
     });
 }
@@ -212,7 +212,11 @@ fn bot_hands_over_with_data_and_the_stream_follows_the_recording() {
     );
     bot.send("handover", json!({"to": "queue:main"}));
     assert_eq!(bot.until("stop")["callSid"], id);
-    scene.agent.incoming(0, SOON).expect("an offer").answer();
+    scene
+        .agent
+        .incoming(0, DEADLINE)
+        .expect("an offer")
+        .answer();
     scene.shows("/v1/desk?agent=a1", r#""summary":"账单 有误""#);
     scene.shows(
         &format!("/v1/calls/{id}/sentence"),
@@ -278,7 +282,7 @@ fn failing_bot_sends_the_caller_to_otherwise() {
     call.audio().watch_for(BOT_HZ);
     bot.play_tone(BOT_HZ, 1);
     bot.socket.close(None).expect("open");
-    call.ended(SOON).expect("the flow continues to its end");
+    call.ended(DEADLINE).expect("the flow continues to its end");
     assert!(
         call.audio().watched_at().is_some(),
         "queued audio outlasts the connection"
@@ -323,7 +327,11 @@ fn streams_reconnect_with_the_same_call_id() {
     hears(&call, BOT_HZ);
     scene.cluster.restart(owner);
     second.socket.close(None).expect("open");
-    scene.agent.incoming(0, SOON).expect("an offer").answer();
+    scene
+        .agent
+        .incoming(0, DEADLINE)
+        .expect("an offer")
+        .answer();
 
     drop(scene.accept());
     let _reconnected = scene.accept();
@@ -376,7 +384,11 @@ fn pipecat_bot_works_over_wss_through_a_proxy() {
     scene.kill_owner();
     hears(&call, BOT_HZ);
     call.audio().dial("12");
-    scene.agent.incoming(0, SOON).expect("an offer").answer();
+    scene
+        .agent
+        .incoming(0, DEADLINE)
+        .expect("an offer")
+        .answer();
     hears(&call, AGENT_HZ);
     scene.shows("/v1/desk?agent=a1", r#""summary":"5550001 pressed 2""#);
 }

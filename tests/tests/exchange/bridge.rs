@@ -9,19 +9,20 @@ use nix::sys::signal::Signal;
 use strowger_tests::agent_calls::quantile;
 use strowger_tests::api::Api;
 use strowger_tests::cluster::{Cluster, GREETING_HZ, MUSIC_HZ};
+use strowger_tests::latency;
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
+use strowger_tests::process::use_production_leases;
 use strowger_tests::rtp::Audio;
 use strowger_tests::tone;
 
-const SOON: Duration = Duration::from_secs(20);
 /// Simultaneous callers, as many as there are agents.
 const CALLERS: usize = 10;
 const ADVERT_HZ: u32 = 1_200;
 const AGENT_HZ: u32 = 2_700;
 /// The exchange promises 200 ms in 99 of 100 cases. A busy test machine may take longer, but
 /// more than this is a fault.
-const BROKEN_MS: f64 = 1_000.0;
+const BROKEN: Duration = Duration::from_secs(1);
 
 /// The audio is a pure tone if that has this share of the energy. Speech has much less.
 const PURE: f64 = 0.8;
@@ -68,7 +69,7 @@ struct Bridged {
 
 /// The call of this caller that rings at the agents' device.
 fn offer(device: &Phone, caller: &str, after: usize) -> Call {
-    eventually(SOON, "the caller is offered to an agent", || {
+    eventually(DEADLINE, "the caller is offered to an agent", || {
         let calls = device.calls();
         let mut own = calls.into_iter().filter(|call| call.view().peer == caller);
         own.nth(after)
@@ -85,17 +86,17 @@ fn one(
 ) -> Bridged {
     let (phone, own_hz) = caller;
     let call = phone.call(server, "4008");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     let offer = offer(device, phone.user(), round);
     let heard = call.audio();
     if matches!(hearing, Hearing::Words | Hearing::Advert) {
-        call.wait(SOON, |_| Hearing::Music.is_heard(&heard))
+        call.wait(DEADLINE, |_| Hearing::Music.is_heard(&heard))
             .expect("music after the greeting");
     }
     if hearing == Hearing::Advert {
         heard.dial("2");
     }
-    call.wait(SOON, |_| hearing.is_heard(&heard))
+    call.wait(DEADLINE, |_| hearing.is_heard(&heard))
         .unwrap_or_else(|| panic!("{hearing:?} is never heard"));
     // Answer at different points of the audio.
     std::thread::sleep(late);
@@ -105,7 +106,7 @@ fn one(
     let answered = Instant::now();
     offer.answer();
     let first = |audio: &Audio, who: &str| {
-        let at = eventually(SOON, who, || audio.watched_at());
+        let at = eventually(DEADLINE, who, || audio.watched_at());
         at.duration_since(answered).as_secs_f64() * 1_000.0
     };
     let bridged = Bridged {
@@ -115,7 +116,7 @@ fn one(
     };
     assert!(still, "{hearing:?} was over when the agent answered");
     call.hang_up();
-    offer.ended(SOON).expect("the agent's leg ends");
+    offer.ended(DEADLINE).expect("the agent's leg ends");
     bridged
 }
 
@@ -129,7 +130,7 @@ fn start() -> Cluster {
 }
 
 fn wait_ready(api: &Api) {
-    eventually(SOON, "ten agents are ready", || {
+    eventually(DEADLINE, "ten agents are ready", || {
         let agents = api.list("/v1/agents")?;
         let ready = agents.iter().filter(|agent| agent["state"] == "ready");
         (ready.count() == CALLERS).then_some(())
@@ -197,9 +198,13 @@ fn bridge(rounds: usize) {
     assert_eq!(kinds.len(), ALL.len() + 1, "each was heard by somebody");
     for one in &all {
         let longest = one.agent_ms.max(one.caller_ms);
-        assert!(longest < BROKEN_MS, "{one:?}");
+        latency::record(
+            "two-way audio",
+            Duration::from_secs_f64(longest.max(0.0) / 1_000.0),
+            BROKEN,
+        );
     }
-    let records = eventually(SOON, "each call has its record", || {
+    let records = eventually(DEADLINE, "each call has its record", || {
         api.cdrs().filter(|rows| rows.len() >= all.len())
     });
     let answered = records
@@ -223,6 +228,7 @@ fn how_soon_caller_and_agent_hear_each_other() {
 #[test]
 #[ignore = "make test-long PART=failover"]
 fn caller_answered_while_nodes_are_stopped_talks_afterwards() {
+    use_production_leases();
     let cluster = start();
     let api = cluster.any_api();
     let device = device();
@@ -240,13 +246,13 @@ fn caller_answered_while_nodes_are_stopped_talks_afterwards() {
             .iter()
             .enumerate()
             .map(|(n, phone)| {
-                eventually(SOON, "the caller is answered", || {
+                eventually(DEADLINE, "the caller is answered", || {
                     let call = phone.call(cluster.service(n), "4008");
-                    call.answered(SOON).then_some(call)
+                    call.answered(DEADLINE).then_some(call)
                 })
             })
             .collect();
-        eventually(SOON, "all are offered", || {
+        eventually(DEADLINE, "all are offered", || {
             (device.calls().len() == before + calls.len()).then_some(())
         });
         // If two of three nodes are stopped, no node has a lease. The agents answer during that
@@ -267,7 +273,7 @@ fn caller_answered_while_nodes_are_stopped_talks_afterwards() {
         });
         let began = Instant::now();
         for call in &calls {
-            call.wait(SOON, |_| call.audio().hears(AGENT_HZ))
+            call.wait(DEADLINE, |_| call.audio().hears(AGENT_HZ))
                 .unwrap_or_else(|| panic!("{stall_ms} ms: no agent is heard: {:?}", call.view()));
         }
         let offered = device.calls().len() - before;
@@ -281,7 +287,7 @@ fn caller_answered_while_nodes_are_stopped_talks_afterwards() {
         wait_ready(&api);
     }
     let wanted = 2 * callers.len();
-    let records = eventually(SOON, "each call has its record", || {
+    let records = eventually(DEADLINE, "each call has its record", || {
         api.cdrs().filter(|rows| rows.len() >= wanted)
     });
     assert_eq!(records.len(), wanted);

@@ -2,10 +2,10 @@
 
 use std::os::unix::fs::FileExt;
 use std::process::Command;
-use std::time::Duration;
 
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
+use strowger_tests::process::run_to_completion;
 use strowger_tests::programs::{self, run};
 
 #[test]
@@ -43,13 +43,11 @@ fn a_node_with_another_fingerprint_exits_and_raises_an_alarm() {
             .expect("writable");
     }
     cluster.end(3);
-    let mut daemon = Command::new("timeout");
-    daemon
-        .arg("60")
-        .arg(&other)
-        .args(["run", "--config"])
-        .arg(cluster.node_file(3));
-    let (code, _, error) = run(&mut daemon);
+    let (code, _, error) = run_to_completion(
+        Command::new(&other)
+            .args(["run", "--config"])
+            .arg(cluster.node_file(3)),
+    );
     assert_eq!(code, 1, "{error}");
     for part in ["SW0428", version, ".0123abcd", "stop all nodes"] {
         assert!(error.contains(part), "{part}: {error}");
@@ -57,7 +55,7 @@ fn a_node_with_another_fingerprint_exits_and_raises_an_alarm() {
 
     let api = cluster.api(1);
     let await_alarm = |is_open: bool| {
-        eventually(Duration::from_secs(30), "the alarm follows", || {
+        eventually(DEADLINE, "the alarm follows", || {
             let alarms = api.list("/v1/alarms")?;
             (alarms.iter().any(|alarm| alarm["code"] == "SW0428") == is_open).then_some(())
         });

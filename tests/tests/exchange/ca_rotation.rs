@@ -6,11 +6,11 @@ use std::net::SocketAddr;
 use serde_json::Value;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 use strowger_tests::talks::Talks;
 
-use crate::company_network::{SOON, apply, has_namespace, shell, succeed};
+use crate::company_network::{apply, has_namespace, shell, succeed};
 
 const SECTIONS: &str = r#"
 [web]
@@ -32,7 +32,7 @@ fn run(cluster: &Cluster, script: &str) -> (i32, String, String) {
 }
 
 fn await_success(cluster: &Cluster, script: &str) -> String {
-    eventually(SOON, script, || {
+    eventually(DEADLINE, script, || {
         let (code, out, _) = run(cluster, script);
         (code == 0).then_some(out)
     })
@@ -72,7 +72,7 @@ fn await_registration(cluster: &Cluster, node: u64) {
         &cluster.password("1002"),
         440,
     );
-    eventually(SOON, "the node accepts the SIP password", || {
+    eventually(DEADLINE, "the node accepts the SIP password", || {
         let service = cluster
             .sip()
             .iter()
@@ -139,7 +139,7 @@ fn ca_rotates_under_calls_and_a_node_crash() {
         "strowger ca rotate --days 100 && strowger ca export >both.pem",
     );
     cluster.kill(3);
-    eventually(SOON, "the refusal names the node", || {
+    eventually(DEADLINE, "the refusal names the node", || {
         let (code, _, error) = cluster.command(&["ca", "activate"]);
         assert_ne!(code, 0);
         error.contains("waiting for node_3").then_some(())

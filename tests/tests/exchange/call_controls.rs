@@ -5,11 +5,10 @@ use std::time::Duration;
 use strowger_tests::browser;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::agent_page::{await_state, page};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const CARD: &str = "4111111111111111";
 
 #[test]
@@ -40,7 +39,7 @@ fn screen_pop_secure_dtmf_and_conference() {
     page.click("#do-sign_in");
     let call = customer.call(cluster.service(1), "4008");
     assert_eq!(
-        crm.recv_timeout(TIMEOUT).as_deref(),
+        crm.recv_timeout(DEADLINE).as_deref(),
         Ok("GET /crm?phone=1003&queue=main HTTP/1.1")
     );
 
@@ -50,20 +49,20 @@ fn screen_pop_secure_dtmf_and_conference() {
         let body = format!("Signal={digit}\r\nDuration=100\r\n");
         assert_eq!(call.info("application/dtmf-relay", &body), Some(200));
     }
-    assert!(!page.shows(TIMEOUT, "Card number: valid").contains(CARD));
+    assert!(!page.shows(DEADLINE, "Card number: valid").contains(CARD));
 
     page.click("#do-conference");
     page.fill("#destination", "1002");
     page.press("Enter");
     let third = colleague
-        .incoming(0, TIMEOUT)
+        .incoming(0, DEADLINE)
         .expect("the colleague's phone rings");
-    page.shows_in(TIMEOUT, "#conference", "1002 · Ringing");
+    page.shows_in(DEADLINE, "#conference", "1002 · Ringing");
     third.answer();
     await_state(&mut page, "In conference");
     page.assert_accessible("conference");
     page.click("#do-hang_up");
-    eventually(TIMEOUT, "the other two talk on", || {
+    eventually(DEADLINE, "the other two talk on", || {
         (call.audio().hears(620) && third.audio().hears(800)).then_some(())
     });
 }

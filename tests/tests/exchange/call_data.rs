@@ -1,13 +1,10 @@
 //! Diversion and STIR/SHAKEN from a carrier, and the caller ID of forwarded calls.
 
-use std::time::Duration;
-
 use serde_json::json;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(30);
 const CALLER: &str = "+4940555777";
 const SITE: &str = r#"
 [[trunk]]
@@ -60,7 +57,7 @@ fn diversion_routes_the_call_and_a_forward_presents_the_original_caller() {
         &cluster.password("1002"),
         800,
     );
-    assert!(desk.call(server, "*7185550123").ended(SOON).is_some());
+    assert!(desk.call(server, "*7185550123").ended(DEADLINE).is_some());
 
     let diversion = [("Diversion", "<sip:+4989555444@127.0.0.50>;reason=no-answer")];
     for (n, (headers, ours)) in [(&diversion[..], "+493055501002"), (&[], "+493055504001")]
@@ -69,7 +66,7 @@ fn diversion_routes_the_call_and_a_forward_presents_the_original_caller() {
     {
         let call = caller.call_with_headers(server, "4001", headers);
         let invite = mobile
-            .incoming(n, SOON)
+            .incoming(n, DEADLINE)
             .expect("it is forwarded")
             .peer_message();
         assert_eq!(
@@ -88,14 +85,14 @@ fn diversion_routes_the_call_and_a_forward_presents_the_original_caller() {
     assert!(
         caller
             .call_with_headers(server, "4001", &spoofed)
-            .ended(SOON)
+            .ended(DEADLINE)
             .is_some()
     );
     assert_eq!(mobile.calls().len(), 2);
 
     let diverted = json!({"diverted_from": "+4989555444", "diversion_reason": "no-answer", "originally_called": "+4989555444"});
     for expected in [diverted, json!({"verstat": "failed"})] {
-        eventually(SOON, "a CDR has the call data", || {
+        eventually(DEADLINE, "a CDR has the call data", || {
             cluster
                 .command_list(&["cdr", "list"])
                 .into_iter()

@@ -1,14 +1,11 @@
 //! Callbacks with real phones: requested by key, dialled when an agent is free or has answered,
 //! and withdrawn.
 
-use std::time::Duration;
-
 use serde_json::Value;
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(10);
 /// The frequency of the exchange's ringing tone.
 const RINGING_HZ: u32 = 425;
 
@@ -26,14 +23,14 @@ fn cluster(words: &str) -> Cluster {
 /// A phone calls the queue and requests a callback by key. Returns the callback.
 fn take(cluster: &Cluster, caller: &Phone) -> Value {
     let call = caller.call(cluster.service(0), "4008");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     let audio = call.audio();
-    call.wait(SOON, |_| audio.hears(MUSIC_HZ))
+    call.wait(DEADLINE, |_| audio.hears(MUSIC_HZ))
         .expect("music after the greeting");
     audio.dial("1");
-    let parted = call.ended(SOON).expect("the exchange hangs up");
+    let parted = call.ended(DEADLINE).expect("the exchange hangs up");
     assert!(parted.ended_by_peer);
-    eventually(SOON, "the callback stands", || {
+    eventually(DEADLINE, "the callback stands", || {
         cluster.any_api().list("/v1/callbacks")?.first().cloned()
     })
 }
@@ -41,8 +38,8 @@ fn take(cluster: &Cluster, caller: &Phone) -> Value {
 /// An agent signs in by feature code.
 fn sign_in(cluster: &Cluster, agent: &Phone) {
     let code = agent.call(cluster.service(1), "*11");
-    assert!(code.answered(SOON), "{:?}", code.view());
-    code.ended(SOON).expect("the exchange hangs up");
+    assert!(code.answered(DEADLINE), "{:?}", code.view());
+    code.ended(DEADLINE).expect("the exchange hangs up");
 }
 
 #[test]
@@ -60,18 +57,22 @@ fn caller_takes_callback_and_is_connected_to_free_agent() {
     assert_eq!(stands["number"], "1003", "{stands:#}");
 
     sign_in(&cluster, &agent);
-    let back = caller.incoming(1, SOON).expect("the customer is dialled");
+    let back = caller
+        .incoming(1, DEADLINE)
+        .expect("the customer is dialled");
     back.answer();
-    let offer = agent.incoming(1, SOON).expect("the agent is offered him");
+    let offer = agent
+        .incoming(1, DEADLINE)
+        .expect("the agent is offered him");
     offer.answer();
     offer
-        .wait(SOON, |_| offer.audio().hears(440))
+        .wait(DEADLINE, |_| offer.audio().hears(440))
         .expect("the agent hears the customer");
-    back.wait(SOON, |_| back.audio().hears(700))
+    back.wait(DEADLINE, |_| back.audio().hears(700))
         .expect("the customer hears the agent");
     back.hang_up();
-    offer.ended(SOON).expect("the agent's leg ends too");
-    let record = eventually(SOON, "the record is there", || {
+    offer.ended(DEADLINE).expect("the agent's leg ends too");
+    let record = eventually(DEADLINE, "the record is there", || {
         let rows = api.cdrs()?;
         let of = |row: &serde_json::Value| row["callback"] == stands["id"];
         rows.into_iter().find(of)
@@ -97,12 +98,14 @@ fn a_callback_is_taken_back_by_command_and_by_calling_again() {
     let stands = take(&cluster, &caller);
     let id = stands["id"].as_str().expect("an id").to_owned();
     sign_in(&cluster, &agent);
-    let back = caller.incoming(1, SOON).expect("the customer is dialled");
+    let back = caller
+        .incoming(1, DEADLINE)
+        .expect("the customer is dialled");
     let (exit, ..) = cluster.command(&["callback", "cancel", &id]);
     assert_eq!(exit, 0);
-    back.ended(SOON).expect("his phone stops ringing");
+    back.ended(DEADLINE).expect("his phone stops ringing");
     let agent_is = |wanted: &str| {
-        eventually(SOON, "the agent is so", || {
+        eventually(DEADLINE, "the agent is so", || {
             let agents = api.list("/v1/agents")?;
             let own = agents.into_iter().find(|agent| agent["id"] == "a2")?;
             (own["state"] == wanted).then_some(own)
@@ -118,22 +121,24 @@ fn a_callback_is_taken_back_by_command_and_by_calling_again() {
     assert_eq!(exit, 0);
     take(&cluster, &caller);
     let call = caller.call(cluster.service(0), "4008");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    eventually(SOON, "he is not called back", || {
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    eventually(DEADLINE, "he is not called back", || {
         let rows = api.list("/v1/callbacks")?;
         rows.is_empty().then_some(())
     });
     let (exit, ..) = cluster.command(&["agent", "ready", "a2"]);
     assert_eq!(exit, 0);
-    let offer = agent.incoming(1, SOON).expect("the agent is offered him");
+    let offer = agent
+        .incoming(1, DEADLINE)
+        .expect("the agent is offered him");
     offer.answer();
     offer
-        .wait(SOON, |_| offer.audio().hears(440))
+        .wait(DEADLINE, |_| offer.audio().hears(440))
         .expect("the agent hears the customer");
     call.hang_up();
-    offer.ended(SOON).expect("the agent's leg ends too");
+    offer.ended(DEADLINE).expect("the agent's leg ends too");
     take(&cluster, &caller);
-    let stands = eventually(SOON, "the last callback stands", || {
+    let stands = eventually(DEADLINE, "the last callback stands", || {
         api.list("/v1/callbacks")?.first().cloned()
     });
     let id = stands["id"].as_str().expect("an id");
@@ -157,19 +162,21 @@ fn an_agent_is_rung_first_hears_it_ring_and_then_the_customer() {
     sign_in(&cluster, &agent);
 
     // First attempt: the agent hangs up before the customer answers.
-    let offer = agent.incoming(1, SOON).expect("the agent is asked first");
+    let offer = agent
+        .incoming(1, DEADLINE)
+        .expect("the agent is asked first");
     assert_eq!(caller.calls().len(), 1, "the customer is not dialled yet");
     offer.answer();
     let back = caller
-        .incoming(1, SOON)
+        .incoming(1, DEADLINE)
         .expect("then the customer is dialled");
     offer
-        .wait(SOON, |_| offer.audio().hears(RINGING_HZ))
+        .wait(DEADLINE, |_| offer.audio().hears(RINGING_HZ))
         .expect("the agent hears it ring");
     offer.hang_up();
-    back.ended(SOON)
+    back.ended(DEADLINE)
         .expect("the customer's phone stops ringing");
-    let rests = eventually(SOON, "the callback rests", || {
+    let rests = eventually(DEADLINE, "the callback rests", || {
         let rows = api.list("/v1/callbacks")?;
         rows.into_iter().find(|row| row["state"] == "resting")
     });
@@ -177,21 +184,21 @@ fn an_agent_is_rung_first_hears_it_ring_and_then_the_customer() {
 
     // Second attempt: both talk.
     let offer = agent
-        .incoming(2, SOON * 2)
+        .incoming(2, DEADLINE)
         .expect("the agent is asked again");
     offer.answer();
     let back = caller
-        .incoming(2, SOON)
+        .incoming(2, DEADLINE)
         .expect("the customer is dialled again");
     back.answer();
     offer
-        .wait(SOON, |_| offer.audio().hears(440))
+        .wait(DEADLINE, |_| offer.audio().hears(440))
         .expect("the agent hears the customer");
-    back.wait(SOON, |_| back.audio().hears(700))
+    back.wait(DEADLINE, |_| back.audio().hears(700))
         .expect("the customer hears the agent");
     back.hang_up();
-    offer.ended(SOON).expect("the agent's leg ends too");
-    let records = eventually(SOON, "both attempts are recorded", || {
+    offer.ended(DEADLINE).expect("the agent's leg ends too");
+    let records = eventually(DEADLINE, "both attempts are recorded", || {
         let rows = api.cdrs()?.into_iter();
         let own: Vec<Value> = rows.filter(|row| row["callback"] == stands["id"]).collect();
         (own.len() == 2).then_some(own)

@@ -9,9 +9,8 @@ use strowger_tests::agent_calls::quantile;
 use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(15);
 const OFFERS: usize = 1_000;
 /// A key reaches the phone within this time.
 const KEY_MAX_MS: f64 = 100.0;
@@ -90,7 +89,7 @@ fn hang_up(cluster: &Cluster, token: &str, call: &str, phone: &Call) -> Duration
     let pressed = Instant::now();
     let answer = api.post("/v1/commands", &command).expect("it answers");
     assert_eq!(answer.status, 200, "{}", answer.text);
-    let told = phone.ended(SOON).and_then(|view| view.ended);
+    let told = phone.ended(DEADLINE).and_then(|view| view.ended);
     told.expect("the phone is told")
         .saturating_duration_since(pressed)
 }
@@ -134,8 +133,8 @@ fn card_is_there_when_the_phone_begins_to_ring() {
     let (mut ahead, mut keys, mut before) = (Vec::new(), Vec::new(), 0);
     for offer in 0..OFFERS {
         // A phone keeps the sound of its calls.
-        agent.forget_ended(SOON);
-        caller.forget_ended(SOON);
+        agent.forget_ended(DEADLINE);
+        caller.forget_ended(DEADLINE);
         let earlier = agent.calls().len();
         if offer == OFFERS / 2 {
             let victim = cluster.leader();
@@ -143,9 +142,9 @@ fn card_is_there_when_the_phone_begins_to_ring() {
             println!("node {victim}, the leader, is killed, and the next caller comes at once");
         }
         let call = caller.call(cluster.service(offer % 6), "4008");
-        let rings = agent.incoming(earlier, SOON);
+        let rings = agent.incoming(earlier, DEADLINE);
         let rings = rings.unwrap_or_else(|| panic!("offer {offer}: {:?}", call.view()));
-        let (id, shown) = eventually(SOON, "the card is there", || screen.card(offer));
+        let (id, shown) = eventually(DEADLINE, "the card is there", || screen.card(offer));
         let rang = rings.view().began;
         before += usize::from(shown <= rang);
         ahead.push(ms(rang.saturating_duration_since(shown)));
@@ -153,14 +152,14 @@ fn card_is_there_when_the_phone_begins_to_ring() {
             println!("offer {offer}: the card is {:?} late", shown - rang);
         }
         rings.answer();
-        assert!(call.answered(SOON), "{:?}", call.view());
+        assert!(call.answered(DEADLINE), "{:?}", call.view());
         // The queue has answered the caller long before. Until the agent's answer is committed, the key declines.
-        eventually(SOON, "the agent talks", || {
+        eventually(DEADLINE, "the agent talks", || {
             let agent = cluster.any_api().get("/v1/agents/a1").ok()?;
             (agent.json["state"] == "talking").then_some(())
         });
         keys.push(ms(hang_up(&cluster, token, &id, &rings)));
-        let told = call.ended(SOON);
+        let told = call.ended(DEADLINE);
         assert!(told.is_some(), "offer {offer}: the caller is told");
     }
     let line = |times: &[f64]| {

@@ -9,10 +9,10 @@ use strowger_tests::daemon::Daemon;
 use strowger_tests::manual::{blocks, page};
 use strowger_tests::network::Network;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs::repository;
 
-use crate::company_network::{SOON, succeed};
+use crate::company_network::succeed;
 
 /// What the make targets and the test runner may set, and a user's shell lacks.
 const BUILD_VARIABLES: [&str; 6] = [
@@ -101,19 +101,19 @@ fn place_call(root: &Path) {
     }
     let [caller, callee] = [("1001", 440), ("1002", 700)].map(|(extension, hz)| {
         let phone = Phone::new([127, 0, 0, 80].into(), extension, &secret(extension), hz);
-        eventually(SOON, "the phone registers", || {
+        eventually(DEADLINE, "the phone registers", || {
             (phone.register(server, 600) == Some(200)).then_some(())
         });
         phone
     });
     let outgoing = caller.call(server, "1002");
-    let incoming = callee.incoming(0, SOON).expect("the phone rings");
+    let incoming = callee.incoming(0, DEADLINE).expect("the phone rings");
     incoming.answer();
-    eventually(SOON, "two-way audio", || {
+    eventually(DEADLINE, "two-way audio", || {
         (outgoing.audio().hears(callee.tone_hz()) && incoming.audio().hears(caller.tone_hz()))
             .then_some(())
     });
     outgoing.hang_up();
-    let cdr = eventually(SOON, "the CDR", || node.api().cdrs()?.pop());
+    let cdr = eventually(DEADLINE, "the CDR", || node.api().cdrs()?.pop());
     assert_eq!(cdr["disposition"], "answered", "{cdr}");
 }

@@ -3,15 +3,15 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
-use strowger_tests::carrier::Carrier;
 use strowger_tests::cluster::Cluster;
+use strowger_tests::latency;
+use strowger_tests::phone::carrier::Carrier;
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::apart::{answers, hears};
-use super::node_kill::outage_limit;
+use super::node_kill::OUTAGE_MAX;
 
-const SOON: Duration = Duration::from_secs(10);
 const ACCOUNT: (&str, &str) = ("co1", "geheim");
 
 fn address(text: &str) -> SocketAddr {
@@ -36,7 +36,7 @@ fn gateway() -> SocketAddr {
 
 /// A cluster, its carrier, and a phone at 1001 that answers. The trunk of the site has these lines
 /// in the place of `auth = "register"`.
-pub fn start(expires_s: u64, auth: &str) -> (Cluster, std::sync::Arc<Carrier>, Phone) {
+pub fn start(expires_s: u64, auth: &str) -> (Cluster, Carrier, Phone) {
     let cluster = Cluster::start_with("carrier.toml", |folder| {
         let path = folder.join("carrier.toml");
         let site = std::fs::read_to_string(&path).expect("the site is there");
@@ -58,24 +58,27 @@ pub fn start(expires_s: u64, auth: &str) -> (Cluster, std::sync::Arc<Carrier>, P
 #[test]
 fn registered_trunk_carries_calls_in_both_directions() {
     let (cluster, carrier, phone) = start(300, "auth = \"register\"");
-    eventually(Duration::from_secs(30), "the trunk is registered", || {
+    eventually(DEADLINE, "the trunk is registered", || {
         (state_of(&cluster)? == "up").then_some(())
     });
     assert_eq!(carrier.contacts().len(), 1);
 
     let call = phone.call(cluster.service(1), "030123450");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     let taken = carrier.calls();
     assert_eq!(taken.len(), 1, "{taken:?}");
     assert_eq!(taken[0].number, "+4930123450");
     assert_eq!(taken[0].from, "sip:co1@127.0.0.50");
     assert_eq!(taken[0].identity, "sip:+4930555401001@127.0.0.50");
     call.hang_up();
-    eventually(SOON, "the carrier has a BYE that it accepts", || {
+    eventually(DEADLINE, "the carrier has a BYE that it accepts", || {
         carrier.calls()[0].ended.then_some(())
     });
     // The number that was shown leads back to the extension.
-    assert_eq!(carrier.call(border(), "+4930555401001", SOON), Some(200));
+    assert_eq!(
+        carrier.call(border(), "+4930555401001", DEADLINE),
+        Some(200)
+    );
 
     let test = ["--output", "json", "route", "test", "1001", "030123450"];
     let (code, out, err) = cluster.command(&test);
@@ -96,7 +99,7 @@ fn registered_trunk_carries_calls_in_both_directions() {
         assert_eq!(code, 0, "{err}");
     };
     apply(&site);
-    eventually(SOON, "it registers with the new password", || {
+    eventually(DEADLINE, "it registers with the new password", || {
         (carrier.registered() > before).then_some(())
     });
     // A trunk that leaves the site leaves the carrier.
@@ -104,7 +107,7 @@ fn registered_trunk_carries_calls_in_both_directions() {
     let without = text.split("[[trunk]]").next().unwrap_or_default();
     std::fs::write(&site, without).expect("a temporary folder");
     apply(&site);
-    eventually(SOON, "the contact is removed", || {
+    eventually(DEADLINE, "the contact is removed", || {
         carrier.contacts().is_empty().then_some(())
     });
     assert_eq!(carrier.wrong(), Vec::<String>::new());
@@ -117,7 +120,7 @@ fn carrier_keeps_one_contact_when_the_registering_node_dies() {
     let both =
         format!("auth = \"both\"\ndestinations = [\"sip:{place}\"]\nsources = [\"{host}/32\"]");
     let (mut cluster, carrier, phone) = start(300, &both);
-    let contact = eventually(Duration::from_secs(30), "a contact is registered", || {
+    let contact = eventually(DEADLINE, "a contact is registered", || {
         carrier.contacts().pop()
     });
     let registered = address(contact.rsplit('@').next().unwrap_or_default());
@@ -125,25 +128,25 @@ fn carrier_keeps_one_contact_when_the_registering_node_dies() {
     let far = Phone::at(place, "carrier", "", 620);
     answers(&far);
     let talk = phone.call(registered, "030123450");
-    assert!(talk.answered(SOON), "{:?}", talk.view());
-    let taken = far.incoming(0, SOON).expect("the carrier has the call");
+    assert!(talk.answered(DEADLINE), "{:?}", talk.view());
+    let taken = far.incoming(0, DEADLINE).expect("the carrier has the call");
     hears(&talk, 620, "the caller");
     hears(&taken, 440, "the carrier's customer");
 
     println!("two talk over the trunk, and node {victim}, which has registered, is killed");
     let before = carrier.registered();
-    let limit = outage_limit();
     let killed_at = cluster.kill(victim);
-    assert_eq!(carrier.call(border(), "1001", SOON), Some(200));
-    eventually(SOON, "the next holder refreshes", || {
+    assert_eq!(carrier.call(border(), "1001", DEADLINE), Some(200));
+    eventually(DEADLINE, "the next holder refreshes", || {
         (carrier.registered() > before).then_some(())
     });
-    let next = phone.incoming(1, SOON).expect("the call came to the phone");
+    let next = phone
+        .incoming(1, DEADLINE)
+        .expect("the call came to the phone");
     let refreshed_at = carrier.registered_at().expect("just now");
     let after = |at: Instant| at.saturating_duration_since(killed_at);
     for (what, at) in [("call", next.view().began), ("REGISTER", refreshed_at)] {
-        println!("the next {what} came {} ms after", after(at).as_millis());
-        assert!(after(at) <= limit, "{what}: {:?}", after(at));
+        latency::record(what, after(at), OUTAGE_MAX);
     }
     assert_eq!(carrier.contacts(), [contact]);
 
@@ -153,10 +156,10 @@ fn carrier_keeps_one_contact_when_the_registering_node_dies() {
     hears(&talk, 620, "the caller, over another node");
     hears(&taken, 440, "the customer, over another node");
     talk.hang_up();
-    taken.ended(SOON).expect("the carrier is told");
+    taken.ended(DEADLINE).expect("the carrier is told");
     // The carrier is known by its address as well.
     let call = far.call(cluster.service(1), "+4930555401001");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
     assert_eq!(carrier.wrong(), Vec::<String>::new());
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());

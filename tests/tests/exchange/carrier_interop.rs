@@ -2,20 +2,18 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, UdpSocket};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::phone::message::{Message, description, response_to};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::apart::answers;
 
-const SOON: Duration = Duration::from_secs(30);
-
 /// A cluster whose trunks are `trunks`, with a route to the one named `telco`, and a phone at 1001.
 pub(super) fn start(trunks: &str) -> (Cluster, Phone) {
-    let cluster = Cluster::start_with("carrier.toml", |folder| {
+    let cluster = Cluster::single_with("carrier.toml", |folder| {
         let path = folder.join("carrier.toml");
         let site = std::fs::read_to_string(&path).expect("the site is there");
         let head = site.split("[[trunk]]").next().unwrap_or_default();
@@ -42,8 +40,11 @@ pub(super) fn account(name: &str, user: &str, registrar: &str) -> String {
 
 /// Waits until the output of a command contains `text`.
 pub(super) fn prints(cluster: &Cluster, command: &str, text: &str) -> String {
-    let (words, until) = (Vec::from_iter(command.split(' ')), Instant::now() + SOON);
-    eventually(2 * SOON, command, || {
+    let (words, until) = (
+        Vec::from_iter(command.split(' ')),
+        Instant::now() + DEADLINE,
+    );
+    eventually(2 * DEADLINE, command, || {
         let (_, out, err) = cluster.command(&words);
         assert!(
             Instant::now() < until,
@@ -59,13 +60,15 @@ impl Server {
     fn at(host: u8) -> Self {
         let address = SocketAddr::from(([127, 0, 0, host], 5_070));
         let socket = UdpSocket::bind(address).expect("the address is free");
-        socket.set_read_timeout(Some(SOON)).expect("a UDP socket");
+        socket
+            .set_read_timeout(Some(DEADLINE))
+            .expect("a UDP socket");
         Self(socket, address)
     }
 
     /// The next message whose start line begins with `start`.
     fn receive(&self, start: &str) -> (Message, SocketAddr) {
-        let (mut buffer, until) = ([0; 8_192], Instant::now() + SOON);
+        let (mut buffer, until) = ([0; 8_192], Instant::now() + DEADLINE);
         while Instant::now() < until
             && let Ok((length, from)) = self.0.recv_from(&mut buffer)
         {
@@ -147,7 +150,7 @@ fn requests_follow_the_carrier_within_the_trunks_addresses() {
         let call = phone.call(service, number);
         a.respond(&format!("INVITE sip:{number}"), 200, &headers);
         next_hop.receive("ACK");
-        assert!(call.answered(SOON), "{:?}", call.view());
+        assert!(call.answered(DEADLINE), "{:?}", call.view());
         call.hang_up();
         next_hop.respond("BYE", 200, &[]);
     }
@@ -164,7 +167,7 @@ fn requests_follow_the_carrier_within_the_trunks_addresses() {
             status,
             &[("Contact", forbidden)],
         );
-        call.ended(SOON).expect("the call fails");
+        call.ended(DEADLINE).expect("the call fails");
         prints(&cluster, "cdr list", &format!("trunk telco {why}"));
     }
 
@@ -179,7 +182,7 @@ fn requests_follow_the_carrier_within_the_trunks_addresses() {
         200,
         &[("Contact", "<sip:127.0.0.50:5070>")],
     );
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     cluster.kill(cluster.holder(service));
     call.hang_up();
     a.respond("BYE", 200, &[]);
@@ -192,7 +195,7 @@ fn requests_follow_the_carrier_within_the_trunks_addresses() {
         &a.request("ACK", "1001", ok.header("To").expect("a To")),
         service,
     );
-    let call = phone.incoming(before, SOON).expect("the phone rang");
+    let call = phone.incoming(before, DEADLINE).expect("the phone rang");
     call.hang_up();
     assert_eq!(b.receive("BYE").0.call_id(), "1001");
 }
@@ -206,7 +209,7 @@ fn accounts_at_one_carrier_stay_apart_and_invites_expire() {
     });
     let (cluster, phone) = start(&trunks.concat());
     phone.set_policy(strowger_tests::phone::Policy::Answer {
-        after: 10 * SOON,
+        after: 4 * DEADLINE,
         talk: None,
     });
     let carrier = Server::at(50);
@@ -218,9 +221,9 @@ fn accounts_at_one_carrier_stay_apart_and_invites_expire() {
             &carrier.invite(user).with("Expires", "2"),
             cluster.service(0),
         );
-        let call = phone.incoming(index, SOON).expect("the phone rings");
-        call.ended(SOON).expect("it stops ringing");
-        let record = eventually(SOON, "there is a CDR", || {
+        let call = phone.incoming(index, DEADLINE).expect("the phone rings");
+        call.ended(DEADLINE).expect("it stops ringing");
+        let record = eventually(DEADLINE, "there is a CDR", || {
             cluster.any_api().cdrs()?.get(index).cloned()
         });
         assert_eq!(record["trunk"], trunk, "{user}");
@@ -258,7 +261,7 @@ fn lost_connection_registers_again_and_failures_name_their_cause() {
     listener.set_nonblocking(true).expect("a TCP socket");
     // The refresh timer alone would take 150 s.
     for _ in 0..2 {
-        let (mut stream, _) = eventually(SOON, "the trunk connects", || listener.accept().ok());
+        let (mut stream, _) = eventually(DEADLINE, "the trunk connects", || listener.accept().ok());
         let head = BufReader::new(&stream)
             .lines()
             .map_while(Result::ok)
@@ -278,7 +281,7 @@ fn lost_connection_registers_again_and_failures_name_their_cause() {
     );
     phone
         .call(cluster.service(0), "030123450")
-        .ended(SOON)
+        .ended(DEADLINE)
         .expect("the call fails");
     prints(&cluster, "cdr list", "trunk telco is unreachable");
     prints(

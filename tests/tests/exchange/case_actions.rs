@@ -10,11 +10,10 @@ use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::mock_server::{Request, Response, serve_http};
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::agentless::task_when;
 
-const TIMEOUT: Duration = Duration::from_secs(120);
 const CUSTOMER: &str = "+493062340001";
 const BACKEND: &str = "127.0.0.53:8099";
 
@@ -90,7 +89,7 @@ fn apply_template(cluster: &Cluster) {
 
 /// Repeats a digit until the IVR has taken it.
 fn press<T>(call: &Call, digit: &str, mut reaction: impl FnMut(Duration) -> Option<T>) -> T {
-    eventually(TIMEOUT, "the IVR takes the digit", || {
+    eventually(2 * DEADLINE, "the IVR takes the digit", || {
         call.audio().dial(digit);
         reaction(Duration::from_secs(3))
     })
@@ -107,12 +106,12 @@ fn repair_call(cluster: &Cluster, customer: &Phone) -> String {
     assert_eq!(agent.register(cluster.service(0), 600), Some(200));
     cli(cluster, "agent sign-in a1001");
     let call = customer.call(cluster.service(0), "+49305554000");
-    assert!(call.answered(TIMEOUT), "{:?}", call.view());
+    assert!(call.answered(2 * DEADLINE), "{:?}", call.view());
     let offer = press(&call, "1", |wait| agent.incoming(0, wait));
     offer.answer();
     let api = cluster.any_api();
     let desk_call = |state: &str| {
-        eventually(TIMEOUT, state, || {
+        eventually(2 * DEADLINE, state, || {
             let desk = api.get("/v1/desk?agent=a1001").ok()?.json;
             (desk["call"]["state"] == state).then(|| desk["call"]["id"].clone())
         })
@@ -123,7 +122,7 @@ fn repair_call(cluster: &Cluster, customer: &Phone) -> String {
         json!({"id": "1", "type": "end_talk", "call": desk_call("wrap_up"), "outcome": "repair"});
     let response = api.post("/v1/commands", &wrap_up).expect("a response");
     assert_eq!(response.status, 200, "{}", response.text);
-    eventually(TIMEOUT, "the outcome opens a case", || {
+    eventually(2 * DEADLINE, "the outcome opens a case", || {
         api.get("/v1/cases").ok()?.json["cases"][0]["id"]
             .as_str()
             .map(str::to_owned)
@@ -133,7 +132,7 @@ fn repair_call(cluster: &Cluster, customer: &Phone) -> String {
 /// Waits until the case's log has exactly these actions and states.
 fn case_with(cluster: &Cluster, id: &str, log: &str) -> Value {
     let mut last = String::new();
-    eventually(TIMEOUT, log, || {
+    eventually(2 * DEADLINE, log, || {
         let case = cluster.any_api().get(&format!("/v1/cases/{id}")).ok()?.json;
         let runs = case["actions"]
             .as_array()?
@@ -193,13 +192,13 @@ fn repair_runs_each_action_once_across_a_leader_failure() {
 
     cli(&cluster, &format!("case step {id} Repair"));
     cli(&cluster, &format!("case close {id}"));
-    let survey = customer.incoming(1, TIMEOUT).expect("the survey call");
+    let survey = customer.incoming(1, 2 * DEADLINE).expect("the survey call");
     survey.answer();
     press(&survey, "4", |wait| survey.ended(wait));
     task_when(&cluster, CUSTOMER, |task| task["state"] == "done");
     case_with(&cluster, &id, &format!("{log} survey"));
     eventually(
-        TIMEOUT,
+        2 * DEADLINE,
         "the scorecard has one late repair, rated 4",
         || {
             let (_, report, _) = cluster.command(&[

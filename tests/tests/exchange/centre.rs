@@ -9,12 +9,11 @@ use serde_json::Value;
 use strowger_tests::agent_calls::{AgentCalls, Gap, quantile};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::network::turn_at_full_load;
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::sipp::{Running, Sipp};
 
 const AGENTS: usize = 50;
 const QUEUES: [&str; 4] = ["orders", "support", "billing", "gold"];
-const SOON: Duration = Duration::from_secs(30);
 /// Gaps that begin within this time after a kill are listed separately.
 const AFTERMATH_S: f64 = 2.0;
 /// SIPp is not awaited longer than this: it never ends a call whose answer was lost.
@@ -206,7 +205,7 @@ fn print_gaps(agent_calls: &AgentCalls, kills: &[f64]) {
 fn centre(load: &Load) {
     let _turn = turn_at_full_load();
     let mut cluster = Cluster::start("centre.toml");
-    eventually(SOON, "fifty agents are ready", || {
+    eventually(DEADLINE, "fifty agents are ready", || {
         (agents_in(&cluster, "ready")? == AGENTS).then_some(())
     });
     let agents = Sipp::new("answer", address("127.0.0.60:6060"))
@@ -253,7 +252,7 @@ fn centre(load: &Load) {
     }
     drop(running);
 
-    eventually(SOON, "every agent is ready again", || {
+    eventually(DEADLINE, "every agent is ready again", || {
         (agents_in(&cluster, "ready")? == AGENTS).then_some(())
     });
     let records = cluster.any_api().cdrs().expect("a node answers");

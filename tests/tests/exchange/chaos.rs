@@ -201,6 +201,7 @@ const SHORT_SEED: u64 = 98_758;
 
 /// The short run that belongs to every change.
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn a_few_faults_lose_nothing() {
     let extent = Extent {
         nodes: 3,

@@ -11,9 +11,7 @@ use strowger_tests::channel_failover::{self, CUSTOMERS, Remote};
 use strowger_tests::chat::Visitor;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
-
-const TIMEOUT: Duration = Duration::from_secs(60);
+use strowger_tests::poll::{DEADLINE, eventually};
 
 fn start(chat_keys: &str) -> Cluster {
     Cluster::start_with("chat.toml", |directory| {
@@ -97,7 +95,7 @@ fn visitor_resumes_without_gaps_and_sees_only_its_own_chat() {
         );
     }
     cluster.kill(1);
-    eventually(TIMEOUT, "the repeated message is acknowledged", || {
+    eventually(DEADLINE, "the repeated message is acknowledged", || {
         anna.connect(nodes[1].base())?;
         anna.request(&first).filter(|result| result == "ack")
     });
@@ -203,7 +201,9 @@ fn origins_rates_and_callbacks_are_limited() {
             result,
         );
     }
-    let callback = eventually(TIMEOUT, "the callback", || api.list("/v1/callbacks")?.pop());
+    let callback = eventually(DEADLINE, "the callback", || {
+        api.list("/v1/callbacks")?.pop()
+    });
     assert_eq!(callback["customer"], customer);
     let carrier = Phone::at(([127, 0, 0, 71], 5070).into(), "carrier", "", 620);
     let agent = Phone::new(
@@ -218,9 +218,11 @@ fn origins_rates_and_callbacks_are_limited() {
     });
     assert_eq!(agent.register(cluster.service(1), 600), Some(200));
     sign_in(&cluster, "a1");
-    let call = carrier.incoming(0, TIMEOUT).expect("the visitor is called");
+    let call = carrier
+        .incoming(0, DEADLINE)
+        .expect("the visitor is called");
     call.answer();
-    eventually(TIMEOUT, "the visitor hears the agent", || {
+    eventually(DEADLINE, "the visitor hears the agent", || {
         call.audio().hears(440).then_some(())
     });
     let invite = format!("{:?}", call.peer_message());

@@ -1,13 +1,9 @@
 //! Client administration, quotas, costs and site templates, through the CLI and SIP.
 
-use std::time::Duration;
-
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs::run;
 use strowger_tests::sipp::Sipp;
-
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The CLI with one token, run in the site's directory against node 1.
 struct Cli<'c> {
@@ -45,7 +41,7 @@ impl<'c> Cli<'c> {
     }
 
     fn shows(&self, line: &str, text: &str) {
-        eventually(TIMEOUT, &format!("`{line}` shows {text}"), || {
+        eventually(DEADLINE, &format!("`{line}` shows {text}"), || {
             self.ok(line).contains(text).then_some(())
         });
     }
@@ -134,7 +130,7 @@ fn logins(provider: &Cli<'_>, acme: &Cli<'_>) {
     let ann = acme.with_token("--role agent --agent ann");
     ann.ok("agent list");
     provider.ok("queue add-agent zeta ann --for 1h");
-    eventually(TIMEOUT, "the login is suspended", || {
+    eventually(DEADLINE, "the login is suspended", || {
         ann.run("agent list").2.contains("suspended").then_some(())
     });
 }

@@ -4,14 +4,11 @@ use std::fs::{self, File};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
-use std::time::Duration;
 
 use nix::sched::{CloneFlags, unshare};
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs::{self, ip};
-
-pub(super) const SOON: Duration = Duration::from_secs(60);
 
 /// A server process, killed when dropped.
 pub(super) struct Server(Child, PathBuf);
@@ -25,7 +22,7 @@ impl Server {
             .stdout(log)
             .spawn();
         let server = Self(child.expect("a shell"), path);
-        eventually(SOON, script, || TcpStream::connect(address).ok());
+        eventually(DEADLINE, script, || TcpStream::connect(address).ok());
         server
     }
 
@@ -152,7 +149,7 @@ fn integrations_authenticate_through_a_proxy_across_failover() {
     let site = include_str!("../../company/integrations.toml");
     let applied = apply(&cluster, site);
     assert_eq!(applied.0, 0, "{applied:?}");
-    eventually(SOON, "both pages are synced", || {
+    eventually(DEADLINE, "both pages are synced", || {
         let (_, list, _) = cluster.command(&["customer", "list"]);
         (list.contains("Anna") && list.contains("王伟")).then_some(())
     });
@@ -188,7 +185,9 @@ fn integrations_authenticate_through_a_proxy_across_failover() {
     cluster.kill(1);
     let host = fs::read_to_string("/proc/sys/kernel/hostname").expect("Linux");
     for line in ["webhook s3cret True\n".to_owned(), format!("mail {host}")] {
-        eventually(SOON, &line, || services.log().contains(&line).then_some(()));
+        eventually(DEADLINE, &line, || {
+            services.log().contains(&line).then_some(())
+        });
     }
     look_up(&cluster, "1");
     look_up(&cluster, "2");

@@ -13,10 +13,11 @@ use std::time::Duration;
 
 use serde_json::json;
 use strowger_tests::daemon::Daemon;
+use strowger_tests::poll::DEADLINE;
 use strowger_tests::poll::{eventually, within_time};
 
 use self::cti::Protocol;
-use self::fixture::{Fixture, SOON, USER_PASSWORD, send};
+use self::fixture::{Fixture, USER_PASSWORD, send};
 use self::interface::Interface;
 
 #[test]
@@ -192,7 +193,7 @@ fn assert_interface(fixture: &Fixture) {
         current.add_requests(protocol, token.trim(), &released.names(protocol.scope()));
     }
     // Some metrics have no sample until the reporting database is open.
-    within_time(SOON, || {
+    within_time(DEADLINE, || {
         current.add_metrics(&node.api().get("/metrics").ok()?.text);
         released.missing_from(&current).is_empty().then_some(())
     });

@@ -2,14 +2,13 @@
 //! settles it.
 
 use std::net::IpAddr;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(10);
 const ANNA: &str = "/v1/customers/1234";
 
 /// An object of another node than the one that gets the commands.
@@ -32,12 +31,16 @@ fn waits(card: &Value) -> bool {
 
 /// Both talk, and the agent hangs up. Returns the call as the agent's screen names it.
 fn talk(cluster: &Cluster, agent: &Call, customer: &Call) -> Value {
-    assert!(customer.answered(SOON), "{:?}", customer.view());
+    assert!(customer.answered(DEADLINE), "{:?}", customer.view());
     let desk = |state: &str| {
-        eventually(SOON, &format!("the agent's screen says {state}"), || {
-            let desk = cluster.api(1).get("/v1/desk?agent=a1").ok()?.json;
-            (desk["call"]["state"] == state).then_some(desk)
-        })
+        eventually(
+            DEADLINE,
+            &format!("the agent's screen says {state}"),
+            || {
+                let desk = cluster.api(1).get("/v1/desk?agent=a1").ok()?.json;
+                (desk["call"]["state"] == state).then_some(desk)
+            },
+        )
     };
     let talking = desk("talking");
     assert_eq!(talking["card"]["customer"]["name"], "Anna Meyer");
@@ -48,7 +51,7 @@ fn talk(cluster: &Cluster, agent: &Call, customer: &Call) -> Value {
 #[test]
 fn complaint_becomes_a_case_that_tomorrows_call_closes() {
     let cluster = Cluster::sample();
-    let anna = eventually(SOON, "she is a customer", || seen(&cluster, ANNA));
+    let anna = eventually(DEADLINE, "she is a customer", || seen(&cluster, ANNA));
     assert!(!waits(&anna), "{anna:#}");
     let at = |last: u8| IpAddr::from([127, 0, 0, last]);
     let number = anna["numbers"][0].as_str().expect("a number");
@@ -60,7 +63,7 @@ fn complaint_becomes_a_case_that_tomorrows_call_closes() {
 
     println!("she calls: the machine leaks, and the agent promises a call for tomorrow");
     let call = town.call(cluster.service(0), "4008");
-    let offer = phone.incoming(0, SOON).expect("the agent is free");
+    let offer = phone.incoming(0, DEADLINE).expect("the agent is free");
     offer.answer();
     let id = talk(&cluster, &offer, &call);
     act(
@@ -70,7 +73,7 @@ fn complaint_becomes_a_case_that_tomorrows_call_closes() {
                 "call_back": "1 day"}}),
     );
     let written = Instant::now();
-    let (case, task) = eventually(SOON, "segment, case and tomorrow's list", || {
+    let (case, task) = eventually(DEADLINE, "segment, case and tomorrow's list", || {
         let card = seen(&cluster, ANNA).filter(waits)?;
         let offer = card["standing"]["offer"]["text"].as_str()?;
         assert!(offer.starts_with("Apologise"), "{offer}");
@@ -97,9 +100,11 @@ fn is_called_back(cluster: &Cluster, (phone, town): (&Phone, &Phone), (case, tas
     assert_eq!(phone.calls().len(), 1, "nobody is called before the time");
     let (code, _, err) = cluster.command(&["case", "edit", case, "call_back=now"]);
     assert_eq!(code, 0, "{err}");
-    let prompt = phone.incoming(1, SOON).expect("the agent's phone rings");
+    let prompt = phone
+        .incoming(1, DEADLINE)
+        .expect("the agent's phone rings");
     prompt.answer();
-    let called = town.incoming(1, SOON).expect("she is called");
+    let called = town.incoming(1, DEADLINE).expect("she is called");
     called.answer();
     let id = talk(cluster, &prompt, &called);
     act(
@@ -107,7 +112,7 @@ fn is_called_back(cluster: &Cluster, (phone, town): (&Phone, &Phone), (case, tas
         json!({"id": "3", "type": "end_talk", "call": id, "outcome": "settled",
             "case": {"case": case, "state": "closed", "note": "It is dry again"}}),
     );
-    eventually(SOON, "nothing is left to be done for her", || {
+    eventually(DEADLINE, "nothing is left to be done for her", || {
         let case = seen(cluster, &format!("/v1/cases/{case}"))?;
         let task = seen(cluster, &format!("/v1/tasks/{task}"))?;
         let is_over = case["state"] == "closed" && task["state"] == "done";
@@ -123,14 +128,14 @@ fn everybody_is_there(cluster: &Cluster) {
         let fate = (&import["state"], &import["rejected"]);
         assert_eq!(fate, (&json!("ended"), &json!(0)), "{import:#}");
     }
-    eventually(SOON, "heat pumps are to be checked", || {
+    eventually(DEADLINE, "heat pumps are to be checked", || {
         let campaign = seen(cluster, "/v1/campaigns/heat-pump-check")?;
         campaign["due"].as_u64().filter(|due| *due > 5)
     });
     // Those who are on the list already will be called too.
     let tried = seen(cluster, "/v1/campaigns/heat-pump-check/try").expect("a trial");
     assert_eq!(tried["callable"], tried["found"], "{tried:#}");
-    eventually(SOON, "a fifth is the best", || {
+    eventually(DEADLINE, "a fifth is the best", || {
         let all = seen(cluster, "/v1/segments")?;
         let mut segments = all["segments"].as_array()?.iter();
         let best = segments.find(|one| one["name"] == "best")?;

@@ -11,9 +11,10 @@ use serde_json::{Value, json};
 use strowger_tests::api::Api;
 use strowger_tests::channel_failover::{self, CUSTOMERS, Remote};
 use strowger_tests::cluster::Cluster;
+use strowger_tests::poll::DEADLINE;
 use strowger_tests::{manual, programs};
 
-use super::company_network::{SOON, Server, succeed};
+use super::company_network::{Server, succeed};
 use super::email::{configure, doctor, expect_in, field, path, post};
 
 const SECRET: &str = "0123456789abcdef0123";
@@ -57,7 +58,7 @@ fn example_bridge_connects_irc_users() {
     );
     let _bridge = Server::start(&folder, &bridge, "127.0.0.1:4790");
     let user = TcpStream::connect("127.0.0.1:6667").expect("listening");
-    user.set_read_timeout(Some(SOON)).expect("a socket");
+    user.set_read_timeout(Some(DEADLINE)).expect("a socket");
     let say = |text: &str| (&user).write_all(text.as_bytes()).expect("connected");
     let mut lines = BufReader::new(&user).lines().map_while(Result::ok);
     say("NICK anna\r\nUSER anna 0 * :Anna\r\n");

@@ -6,14 +6,14 @@ use std::time::{Duration, Instant};
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
 use strowger_tests::cluster::Cluster;
+use strowger_tests::latency;
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 use strowger_tests::sipp::Sipp;
 use strowger_tests::terminal::Terminal;
 use unicode_width::UnicodeWidthStr;
 
-const SOON: Duration = Duration::from_secs(10);
 /// The console promises to show changes this soon; `MACHINE` is extra time for a busy machine.
 const LIVE_MAX: Duration = Duration::from_millis(500);
 const MACHINE: Duration = Duration::from_millis(500);
@@ -31,14 +31,14 @@ fn console(cluster: &Cluster, rows: u16, columns: u16) -> Terminal {
 fn every_screen_is_live_and_usable_at_80_by_24() {
     let cluster = Cluster::single("basic.toml");
     let mut screen = console(&cluster, 24, 80);
-    let text = screen.wait(SOON, |text| text.contains("main"));
+    let text = screen.wait(DEADLINE, |text| text.contains("main"));
     println!(
         "{}",
         text.unwrap_or_else(|| panic!("the overview:\n{}", screen.text()))
     );
     screen.send("?");
     screen
-        .wait(SOON, |text| text.to_lowercase().contains("help"))
+        .wait(DEADLINE, |text| text.to_lowercase().contains("help"))
         .expect("? shows help");
     screen.send("\u{1b}");
 
@@ -53,7 +53,7 @@ fn every_screen_is_live_and_usable_at_80_by_24() {
     });
     for (key, wanted) in [("2", "main"), ("3", "a1"), ("5", "1002"), ("6", "leader")] {
         screen.send(key);
-        let text = screen.wait(SOON, |text| text.contains(wanted));
+        let text = screen.wait(DEADLINE, |text| text.contains(wanted));
         assert!(
             text.is_some(),
             "screen {key} shows {wanted}:\n{}",
@@ -62,13 +62,18 @@ fn every_screen_is_live_and_usable_at_80_by_24() {
     }
     screen.send("4");
     screen
-        .wait(SOON, |text| !text.contains("1002"))
+        .wait(DEADLINE, |text| !text.contains("1002"))
         .expect("the calls are shown, and there is none");
     let call = a.call(cluster.service(0), "1002");
-    assert!(call.answered(SOON));
+    assert!(call.answered(DEADLINE));
     let answered = call.view().answered.expect("it was answered");
-    let shown = screen.wait(LIVE_MAX + MACHINE, |text| text.contains("talking"));
+    let shown = screen.wait(DEADLINE, |text| text.contains("talking"));
     assert!(shown.is_some(), "the call is live:\n{}", screen.text());
+    latency::record(
+        "the console shows the call",
+        answered.elapsed(),
+        LIVE_MAX + MACHINE,
+    );
     println!(
         "the answer was on the screen {} ms after it",
         answered.elapsed().as_millis()
@@ -77,7 +82,7 @@ fn every_screen_is_live_and_usable_at_80_by_24() {
     call.hang_up();
 
     let impatient = a.call(cluster.service(0), "4008");
-    let queued = screen.wait(SOON, |text| text.contains("waiting"));
+    let queued = screen.wait(DEADLINE, |text| text.contains("waiting"));
     assert!(queued.is_some(), "a caller waits:\n{}", screen.text());
     impatient.hang_up();
     screen.send("9");
@@ -85,20 +90,20 @@ fn every_screen_is_live_and_usable_at_80_by_24() {
         let mut lines = text.lines();
         lines.any(|line| line.contains("1001") && line.contains("main"))
     };
-    let listed = screen.wait(SOON, is_listed);
+    let listed = screen.wait(DEADLINE, is_listed);
     assert!(listed.is_some(), "the caller gave up:\n{}", screen.text());
     a.set_policy(Policy::Answer {
         after: Duration::ZERO,
         talk: None,
     });
     let reached = b.call(cluster.service(0), "1001");
-    assert!(reached.answered(SOON));
+    assert!(reached.answered(DEADLINE));
     reached.hang_up();
-    let gone = screen.wait(SOON, |text| !is_listed(text));
+    let gone = screen.wait(DEADLINE, |text| !is_listed(text));
     assert!(gone.is_some(), "somebody has talked:\n{}", screen.text());
     agent_signs_in_by_key(&cluster, &mut screen);
     screen.send("q");
-    assert_eq!(screen.ended(SOON), Some(0), "q ends the console");
+    assert_eq!(screen.ended(DEADLINE), Some(0), "q ends the console");
 }
 
 /// A key in the terminal of an agent does its work, and the console shows it.
@@ -111,11 +116,11 @@ fn agent_signs_in_by_key(cluster: &Cluster, console: &mut Terminal) {
     let mut command = cluster.client();
     command.env("STROWGER_TOKEN_FILE", &file).arg("agent");
     let mut desk = Terminal::start(&command, 24, 80);
-    let shown = desk.wait(SOON, |text| text.contains("SIGNED OUT"));
+    let shown = desk.wait(DEADLINE, |text| text.contains("SIGNED OUT"));
     assert!(shown.is_some(), "the agent's screen:\n{}", desk.text());
     console.send("3");
     desk.send("i");
-    let shown = desk.wait(SOON, |text| text.contains("READY"));
+    let shown = desk.wait(DEADLINE, |text| text.contains("READY"));
     assert!(shown.is_some(), "the agent is signed in:\n{}", desk.text());
     println!("{}", desk.text());
     let is_ready = |text: &str| {
@@ -124,10 +129,10 @@ fn agent_signs_in_by_key(cluster: &Cluster, console: &mut Terminal) {
             line.contains("a1") && line.contains("ready") && !line.contains("not ready")
         })
     };
-    let shown = console.wait(SOON, is_ready);
+    let shown = console.wait(DEADLINE, is_ready);
     assert!(shown.is_some(), "so it is here:\n{}", console.text());
     desk.send("q");
-    assert_eq!(desk.ended(SOON), Some(0), "q ends the agent's screen");
+    assert_eq!(desk.ended(DEADLINE), Some(0), "q ends the agent's screen");
 }
 
 /// The column of the first digit after `name` in its line.
@@ -148,7 +153,7 @@ fn wide_names_stand_in_their_columns() {
     });
     let mut screen = console(&cluster, 24, 80);
     screen.send("2");
-    let text = screen.wait(SOON, |text| {
+    let text = screen.wait(DEADLINE, |text| {
         text.contains("客服专线") && text.contains("main")
     });
     let text = text.unwrap_or_else(|| panic!("both queues:\n{}", screen.text()));
@@ -159,7 +164,7 @@ fn wide_names_stand_in_their_columns() {
         "{columns:?}"
     );
     screen.send("q");
-    assert_eq!(screen.ended(SOON), Some(0), "q ends the console");
+    assert_eq!(screen.ended(DEADLINE), Some(0), "q ends the console");
 }
 
 #[test]
@@ -171,29 +176,25 @@ fn it_reattaches_when_its_node_dies() {
     command.env("STROWGER_API", &only);
     let mut screen = Terminal::start(command.args(["console", "--language", "en"]), 30, 110);
     let known = cluster.dir().join("admin.token.nodes");
-    eventually(2 * SOON, "the others are known", || {
+    eventually(DEADLINE, "the others are known", || {
         let nodes = std::fs::read_to_string(&known).ok()?;
         (nodes.lines().count() == 3).then_some(())
     });
     screen.send("6");
     screen
-        .wait(SOON, |text| text.contains("leader"))
+        .wait(DEADLINE, |text| text.contains("leader"))
         .expect("the nodes are shown");
     cluster.kill(1);
     let killed = Instant::now();
-    let text = screen.wait(SOON, |text| text.to_lowercase().contains("down"));
+    let text = screen.wait(DEADLINE, |text| text.to_lowercase().contains("down"));
     let after = killed.elapsed();
     println!(
         "{}",
         text.unwrap_or_else(|| panic!("node 1 is down:\n{}", screen.text()))
     );
-    println!(
-        "another node's view {} ms after the kill",
-        after.as_millis()
-    );
-    assert!(after <= REATTACH_MAX + MACHINE, "it took {after:?}");
+    latency::record("another node's view", after, REATTACH_MAX + MACHINE);
     screen.send("q");
-    assert_eq!(screen.ended(SOON), Some(0), "q ends the console");
+    assert_eq!(screen.ended(DEADLINE), Some(0), "q ends the console");
     let mut command = cluster.client();
     command.env("STROWGER_API", &only).args(["agent", "list"]);
     let (code, _, err) = programs::run(&mut command);
@@ -213,13 +214,18 @@ fn sees_a_call_among_a_hundred(cluster: &Cluster, screen: &mut Terminal) {
         talk: None,
     });
     screen.send("4/1001\r");
-    let filtered = screen.wait(SOON, |text| !text.contains("talking"));
+    let filtered = screen.wait(DEADLINE, |text| !text.contains("talking"));
     assert!(filtered.is_some(), "only their call:\n{}", screen.text());
     let call = a.call(cluster.service(0), "1002");
-    assert!(call.answered(SOON));
+    assert!(call.answered(DEADLINE));
     let answered = call.view().answered.expect("it was answered");
-    let shown = screen.wait(LIVE_MAX + MACHINE, |text| text.contains("talking"));
+    let shown = screen.wait(DEADLINE, |text| text.contains("talking"));
     assert!(shown.is_some(), "the call is live:\n{}", screen.text());
+    latency::record(
+        "the console shows the call",
+        answered.elapsed(),
+        LIVE_MAX + MACHINE,
+    );
     println!(
         "among a hundred calls, an answer was on the screen {} ms after it",
         answered.elapsed().as_millis()
@@ -269,7 +275,7 @@ fn console_stays_live_with_five_hundred_agents() {
     }
     sees_a_call_among_a_hundred(&cluster, &mut screen);
     screen.send("q");
-    assert_eq!(screen.ended(SOON), Some(0), "q ends the console");
+    assert_eq!(screen.ended(DEADLINE), Some(0), "q ends the console");
     let used = used_by_ended().saturating_sub(before);
     let share = used.as_secs_f64() / began.elapsed().as_secs_f64();
     println!("the console used {:.1} % of a core", 100.0 * share);

@@ -11,10 +11,9 @@ use strowger_tests::chat::Visitor;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::mock_server::{Response, serve_http};
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::terminal::Terminal;
 
-const TIMEOUT: Duration = Duration::from_secs(30);
 const KEYS_MAX: usize = 8;
 const FIXTURES: &str = "fixtures/console";
 const GROUPS: [&str; 7] = [
@@ -257,7 +256,7 @@ impl Centre {
             typed.map_err(|why| format!("as {role}: {why}\n{}", screen.text()))?;
         }
         let mut screen = self.console(user, text(task, "role"));
-        let before = eventually(TIMEOUT, path, || self.cluster.api(1).get(path).ok());
+        let before = eventually(DEADLINE, path, || self.cluster.api(1).get(path).ok());
         let is_lookup = has.is_empty() && lacks.is_empty() && text(task, "keys").contains("[/");
         if !is_lookup && is_done(&before.text) {
             return Err(format!(
@@ -285,7 +284,7 @@ impl Centre {
 
     fn await_response(&self, path: &str, is_expected: impl Fn(&str) -> bool) -> Result<(), String> {
         let (api, mut body) = (self.cluster.api(1), String::new());
-        let found = within_time(TIMEOUT, || {
+        let found = within_time(DEADLINE, || {
             let response = api.get(path).ok()?;
             body = response.text;
             (response.status == 200 && is_expected(&body)).then_some(())
@@ -297,13 +296,13 @@ impl Centre {
 /// The console offers everything until it knows the role. Only administrators have the audit log.
 fn await_permissions(screen: &mut Terminal) {
     screen
-        .wait(TIMEOUT, |text| text.contains("worst first"))
+        .wait(DEADLINE, |text| text.contains("worst first"))
         .expect("the overview");
-    eventually(TIMEOUT, "the permissions", || {
+    eventually(DEADLINE, "the permissions", || {
         screen.send(":audit log");
-        let palette = screen.wait(TIMEOUT, |text| text.contains("audit log"))?;
+        let palette = screen.wait(DEADLINE, |text| text.contains("audit log"))?;
         screen.send("\u{1b}");
-        screen.wait(TIMEOUT, |text| !text.contains("audit log"))?;
+        screen.wait(DEADLINE, |text| !text.contains("audit log"))?;
         palette.contains("no matches").then_some(())
     });
 }
@@ -332,7 +331,7 @@ fn take_step(screen: &mut Terminal, step: Step, stored: &Value) -> Result<(), St
                     .all(|part| format!("{line} ").contains(part.as_str()))
             };
             screen
-                .wait(TIMEOUT, |text| text.lines().any(has_all))
+                .wait(DEADLINE, |text| text.lines().any(has_all))
                 .ok_or_else(|| format!("no line with {parts:?}"))?;
         }
         Step::Select(row) => {
@@ -342,11 +341,11 @@ fn take_step(screen: &mut Terminal, step: Step, stored: &Value) -> Result<(), St
                     .skip_while(|line| !is_selected(line))
                     .position(|line| line.contains(&row))
             };
-            let rows = within_time(TIMEOUT, || distance(&screen.text()))
+            let rows = within_time(DEADLINE, || distance(&screen.text()))
                 .ok_or_else(|| format!("no row {row}"))?;
             screen.send(&"\u{1b}[B".repeat(rows));
             screen
-                .wait(TIMEOUT, |text| distance(text) == Some(0))
+                .wait(DEADLINE, |text| distance(text) == Some(0))
                 .ok_or_else(|| format!("{row} is not selected"))?;
         }
     }

@@ -11,7 +11,7 @@ use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file, verb};
 use strowger_tests::phone::Policy;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 use strowger_tests::seaweedfs::SeaweedFs;
 use strowger_tests::sipp::Sipp;
@@ -19,7 +19,6 @@ use tempfile::TempDir;
 
 use crate::backup::{MAILBOX, flip, hears_message, leave_message, phone, text};
 
-const SOON: Duration = Duration::from_secs(60);
 const RECORDED: &str = "[[number]]\nnumber = \"4001\"\ntarget = \"extension:1002\"\nrecord = \"always\"\npublic = true\n";
 
 /// What survives the cluster: the archive, the key and the `[backup]` settings.
@@ -123,7 +122,7 @@ fn time(value: &Value) -> Option<Timestamp> {
 /// Waits until all changes so far are restorable, and returns a cluster time after them.
 pub(crate) fn archived(api: &Api) -> String {
     let began = Instant::now();
-    eventually(SOON, "the archive catches up", || {
+    eventually(DEADLINE, "the archive catches up", || {
         let waited = began.elapsed();
         let backup = api.get("/v1/cluster").ok()?.json["continuous_backup"].take();
         let is_current = Duration::from_millis(backup["lag_ms"].as_u64()? + 1) < waited;
@@ -160,13 +159,13 @@ fn has_customers(api: &Api, expected: &[u8]) {
         api.get(&format!("/v1/customers/C{id}"))
             .is_ok_and(|answer| answer.status == 200)
     };
-    eventually(SOON, &format!("the customers are {expected:?}"), || {
+    eventually(DEADLINE, &format!("the customers are {expected:?}"), || {
         (Vec::from_iter((1..=5).filter(exists)) == expected).then_some(())
     });
 }
 
 fn has_alarm(api: &Api, code: &str, expected: bool) {
-    eventually(SOON, code, || {
+    eventually(DEADLINE, code, || {
         (api.list("/v1/alarms")?
             .iter()
             .any(|alarm| alarm["code"] == code)
@@ -193,7 +192,7 @@ fn first_writer(cluster: &Cluster) -> u64 {
             .iter()
             .any(|event| event.to_string().contains("base backup archived"))
     };
-    eventually(SOON, "a base backup", || (1..=3).find(has_written))
+    eventually(DEADLINE, "a base backup", || (1..=3).find(has_written))
 }
 
 #[test]
@@ -217,12 +216,12 @@ fn restore_returns_to_a_time_and_keeps_later_erasures_and_dnc_entries() {
     });
     caller
         .call(cluster.service(0), "4001")
-        .ended(SOON)
+        .ended(DEADLINE)
         .expect("the callee hangs up");
     leave_message(&caller, &cluster);
     let writer = first_writer(&cluster);
     let timeline = files(&offsite.path("archive")).remove(0).join("1");
-    eventually(SOON, "the audio is archived", || {
+    eventually(DEADLINE, "the audio is archived", || {
         (files(&timeline.join("audio")).len() == 2).then_some(())
     });
     let recording = cluster.command_list(&["recording", "list"]).remove(0);
@@ -238,13 +237,13 @@ fn restore_returns_to_a_time_and_keeps_later_erasures_and_dnc_entries() {
     archived(&survivor);
     cluster.restart_with(writer, &offsite.variables());
     import(&cluster, &[4]);
-    let created = eventually(SOON, "the customer", || {
+    let created = eventually(DEADLINE, "the customer", || {
         time(&survivor.get("/v1/customers/C4").ok()?.json["created_at"])
     });
     import(&cluster, &[5]);
     let [rightful, mistaken] = ["C1", "C2"].map(|customer| erase(&cluster, customer));
     succeeds(cluster.command(&["dnc", "add", "+4930555099"]));
-    let dnc = eventually(SOON, "the entry", || {
+    let dnc = eventually(DEADLINE, "the entry", || {
         survivor.list("/v1/optouts").filter(|list| list.len() == 1)
     });
     archived(&survivor);
@@ -458,8 +457,8 @@ fn three_disks_destroyed_under_load_are_restored_from_s3() {
         .to(cluster.service(0), "4008")
         .together(20)
         .rows((1..=3_000).map(|n| format!("c{n:05};0")));
-    let load = [agents, callers].map(|sipp| sipp.calls(3_000, 5).timeout(5 * SOON).start());
-    eventually(SOON, "the first calls", || {
+    let load = [agents, callers].map(|sipp| sipp.calls(3_000, 5).timeout(4 * DEADLINE).start());
+    eventually(DEADLINE, "the first calls", || {
         cluster
             .api(1)
             .list("/v1/cdrs?limit=50")
@@ -468,8 +467,8 @@ fn three_disks_destroyed_under_load_are_restored_from_s3() {
     cluster.kill(writer);
     archived(&cluster.api(writer % 3 + 1));
     cluster.restart_with(writer, &offsite.variables());
-    std::thread::sleep(SOON);
-    let cdrs = eventually(SOON, "the CDRs", || cluster.any_api().cdrs());
+    std::thread::sleep(Duration::from_secs(60));
+    let cdrs = eventually(DEADLINE, "the CDRs", || cluster.any_api().cdrs());
     let destroyed = Timestamp::now();
     destroy(&mut cluster);
     drop(load);

@@ -1,15 +1,13 @@
 //! A conversation over REST: roles, the long poll, attachments, a node failure, export, and erasure after a restore.
 
 use std::fs;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file, verb};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(30);
 const SECRET: &str = "0123456789abcdef0123";
 const ANNA: &str = "anna@example.org";
 /// No bridge listens, so replies stay in the outbox.
@@ -24,7 +22,7 @@ secret_file = "im.secret"
 
 /// Retries across a failover, as the API allows.
 fn post(api: &Api, path: &str, body: &Value) -> Value {
-    let response = eventually(SOON, path, || {
+    let response = eventually(DEADLINE, path, || {
         api.post(path, body)
             .ok()
             .filter(|response| response.status < 500)
@@ -34,7 +32,7 @@ fn post(api: &Api, path: &str, body: &Value) -> Value {
 }
 
 fn get(api: &Api, path: &str) -> Value {
-    eventually(SOON, path, || {
+    eventually(DEADLINE, path, || {
         api.get(path).ok().filter(|response| response.status == 200)
     })
     .json
@@ -130,7 +128,7 @@ fn a_conversation_survives_its_node_and_stays_erased_after_a_restore() {
 fn erase_and_restore(mut cluster: Cluster) {
     let other = receive(&cluster.api(1), "ben@example.org");
     let only_other_is_left = |api: &Api| {
-        eventually(SOON, "Anna is erased", || {
+        eventually(DEADLINE, "Anna is erased", || {
             api.list("/v1/interactions?state=all")
                 .filter(|all| all.len() == 1)
         });

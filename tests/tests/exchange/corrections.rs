@@ -1,13 +1,10 @@
 //! An operator corrects a site while its phones work: none of them notices.
 
 use std::net::IpAddr;
-use std::time::Duration;
 
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
-
-const SOON: Duration = Duration::from_secs(10);
+use strowger_tests::poll::{DEADLINE, eventually};
 
 /// A trunk whose network holds the phones too.
 const TRUNK: &str = "\n[[trunk]]\nname = \"telco\"\ndestinations = [\"sip:127.0.0.50:5070\"]\n\
@@ -25,7 +22,7 @@ fn apply(cluster: &Cluster, text: &str) -> String {
 
 fn registers(cluster: &Cluster, phone: &Phone) {
     let user = phone.user();
-    eventually(SOON, user, || {
+    eventually(DEADLINE, user, || {
         (phone.register(cluster.service(1), 600) == Some(200)).then_some(())
     });
 }
@@ -48,10 +45,13 @@ fn phones_log_in_and_call_after_every_correction() {
     // Another exchange has the same numbers, and no passwords of ours.
     let far = Phone::new(IpAddr::from([127, 0, 0, 50]), "1003", "none", 620);
     let call = far.call(cluster.service(1), "4008");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
     let code = first.call(cluster.service(1), "*11");
-    assert!(code.answered(SOON), "its calls are no calls of the trunk");
+    assert!(
+        code.answered(DEADLINE),
+        "its calls are no calls of the trunk"
+    );
 
     let text = text.replace("demo.invalid", "corrected.invalid");
     let out = apply(&cluster, &text);

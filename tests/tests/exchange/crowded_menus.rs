@@ -8,10 +8,9 @@ use serde_json::Value;
 use strowger_tests::agent_calls::quantile;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::stream::{JITTER_BUFFER, Stream};
 
-const SOON: Duration = Duration::from_secs(30);
 /// Callers at once. An extension may have 100 live calls, so they share three.
 const CALLERS: usize = 200;
 /// Pause between two new calls: a tenth of the rate that one source may use.
@@ -46,7 +45,7 @@ fn call_all(cluster: &Cluster, phones: &[Phone]) -> Vec<Call> {
     });
     let calls: Vec<Call> = calls.collect();
     for call in &calls {
-        assert!(call.answered(SOON), "{:?}", call.view());
+        assert!(call.answered(DEADLINE), "{:?}", call.view());
     }
     calls
 }
@@ -112,7 +111,7 @@ fn answers(record: &Value) -> Vec<(String, String)> {
 #[ignore = "make test-long PART=load"]
 fn two_hundred_callers_in_menus_hear_no_gap() {
     let cluster = Cluster::sample();
-    eventually(SOON, "the customers are there", || {
+    eventually(DEADLINE, "the customers are there", || {
         let customer = cluster.any_api().get("/v1/customers/1234").ok()?;
         (customer.status == 200).then_some(())
     });
@@ -121,7 +120,7 @@ fn two_hundred_callers_in_menus_hear_no_gap() {
     let phone = |user: &str| Phone::new(trusted, user, &cluster.password(user), 440);
     let phones = ["1001", "1002", "1003"].map(phone);
     let calls = call_all(&cluster, &phones);
-    eventually(SOON, "all of them are in menus", || {
+    eventually(DEADLINE, "all of them are in menus", || {
         let shown = cluster.any_api().list("/v1/calls")?;
         let in_menus = shown.iter().filter(|call| call["menu"].is_string());
         (in_menus.count() == CALLERS).then_some(())
@@ -139,7 +138,7 @@ fn two_hundred_callers_in_menus_hear_no_gap() {
         call.hang_up();
     }
     judge(&streams);
-    let records = eventually(SOON, "each call has its record", || {
+    let records = eventually(DEADLINE, "each call has its record", || {
         let records = cluster.any_api().cdrs()?;
         (records.len() >= CALLERS).then_some(records)
     });

@@ -10,11 +10,10 @@ use serde_json::{Value, json};
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use self::client::{Client, connection, login, monitor, tag, text};
 
-const TIMEOUT: Duration = Duration::from_secs(30);
 const PORTS: [(&str, &str); 2] = [
     ("STROWGER__LISTEN__CSTA", "4721"),
     ("STROWGER__LISTEN__CSTA_TLS", "4722"),
@@ -39,7 +38,7 @@ fn call_control() {
         tone_hz: 880,
         answers: true,
     });
-    assert!(third.registers(TIMEOUT));
+    assert!(third.registers(DEADLINE));
     let mut client = Client::monitoring(cluster.service(0).ip(), cluster.token(), "1003");
     hold_and_conference(&mut client, &phones);
     ringing_target(&mut client, &phones[1], &phone(&cluster, 6));
@@ -92,7 +91,7 @@ fn hold_and_conference(client: &mut Client, phones: &[Phone; 2]) {
         &connection("connectionToBeCleared", &call, "1004"),
     );
     client.sees("ConnectionCleared 1004 connected, ConnectionCleared 1003 null");
-    assert!(far.ended(TIMEOUT).is_some());
+    assert!(far.ended(DEADLINE).is_some());
 }
 
 fn ringing_target(client: &mut Client, far: &Phone, target: &Phone) {
@@ -104,7 +103,7 @@ fn ringing_target(client: &mut Client, far: &Phone, target: &Phone) {
         &(active.clone() + &tag("transferredTo", "1006")),
     );
     client.sees("Transfered 1003 null");
-    let declined = target.incoming(0, TIMEOUT).expect("the transfer");
+    let declined = target.incoming(0, DEADLINE).expect("the transfer");
     client.ok(
         "ClearConnection",
         &connection("connectionToBeCleared", &call, "1006"),
@@ -113,16 +112,18 @@ fn ringing_target(client: &mut Client, far: &Phone, target: &Phone) {
         text(&client.sees("Established 1003 connected"), "cause"),
         "recall"
     );
-    assert!(declined.ended(TIMEOUT).is_some());
+    assert!(declined.ended(DEADLINE).is_some());
 
     client.ok(
         "SingleStepConferenceCall",
         &(active + &tag("deviceToJoin", "1006")),
     );
     client.sees("Conferenced 1003 connected, Delivered 1006 connected");
-    target.incoming(1, TIMEOUT).expect("the invitation");
+    target.incoming(1, DEADLINE).expect("the invitation");
     client.ok("AnswerCall", &connection("callToBeAnswered", &call, "1006"));
-    let added = target.incoming(2, TIMEOUT).expect("the auto-answer INVITE");
+    let added = target
+        .incoming(2, DEADLINE)
+        .expect("the auto-answer INVITE");
     added.answer();
     client.sees("Established 1006 connected");
     client.ok(
@@ -159,7 +160,7 @@ fn transfers(client: &mut Client, phones: &[Phone; 2]) {
         assert_eq!(event.contains("<secondaryOldCall>"), way != "blind");
         hears(&far, 880);
         client.ok("ClearCall", &tag("callToBeCleared", &tag("callID", &call)));
-        assert!(far.ended(TIMEOUT).is_some());
+        assert!(far.ended(DEADLINE).is_some());
     }
     phones[1].set_policy(Policy::Refuse(486));
     client.ok("MakeCall", &dial("1003", "1004"));
@@ -218,9 +219,9 @@ fn sessions_agents_and_access() {
     let answer = connection("callToBeAnswered", call, "1001");
     others_cannot_answer(&cluster, host, &mut reader, &answer);
     agent.fails("MonitorStart", &monitor("1002"), "invalidDeviceID");
-    desk.incoming(0, TIMEOUT).expect("the offer");
+    desk.incoming(0, DEADLINE).expect("the offer");
     agent.ok("AnswerCall", &answer);
-    let again = desk.incoming(1, TIMEOUT).expect("the auto-answer INVITE");
+    let again = desk.incoming(1, DEADLINE).expect("the auto-answer INVITE");
     assert!(
         again
             .peer_message()
@@ -244,7 +245,7 @@ fn sessions_agents_and_access() {
         &connection("connectionToBeCleared", call, "1001"),
     );
     agent.sees("ConnectionCleared 1001 null, AgentWorkingAfterCall 1001");
-    assert!(outside.ended(TIMEOUT).is_some());
+    assert!(outside.ended(DEADLINE).is_some());
     agent.ok("SetAgentState", &state("loggedOff"));
     agent.sees("AgentLoggedOff 1001");
 }
@@ -388,7 +389,7 @@ fn a_consult_keeps_its_ids_across_failover() {
     hears(&phones[0].calls()[0], phones[2].tone_hz());
     let victim = cluster.holder(cluster.service(0));
     cluster.kill(victim);
-    eventually(TIMEOUT, "the address moves", || {
+    eventually(DEADLINE, "the address moves", || {
         (cluster.holder(cluster.service(0)) != victim).then_some(())
     });
     let _ = client.stream.read_to_end(&mut Vec::new());
@@ -478,7 +479,7 @@ fn pair(held: &str, active: &str) -> String {
 }
 
 fn hears(call: &Call, hz: u32) {
-    eventually(TIMEOUT, "the audio arrives", || {
+    eventually(DEADLINE, "the audio arrives", || {
         call.audio().hears(hz).then_some(())
     });
 }

@@ -12,9 +12,7 @@ use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::customers;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
-
-const SOON: Duration = Duration::from_secs(10);
+use strowger_tests::poll::{DEADLINE, eventually};
 
 fn file(cluster: &Cluster, rows: u64, bad: u64) -> PathBuf {
     let path = cluster.site_folder().join("customers.csv");
@@ -51,7 +49,9 @@ fn hashes(cluster: &Cluster) -> Option<Vec<Value>> {
 }
 
 pub(super) fn alike(cluster: &Cluster) {
-    eventually(SOON, "every node has the same state", || hashes(cluster));
+    eventually(DEADLINE, "every node has the same state", || {
+        hashes(cluster)
+    });
 }
 
 /// Starts an import and kills it as soon as it has imported some rows.
@@ -68,7 +68,7 @@ fn killed_import(cluster: &Cluster, path: &Path) {
         let imports = cluster.api(1).list("/v1/imports")?;
         imports.first()?["rows"].as_u64().filter(|rows| *rows > 0)
     };
-    eventually(SOON, "rows are taken in", taken);
+    eventually(DEADLINE, "rows are taken in", taken);
     let pid = Pid::from_raw(i32::try_from(running.id()).expect("a pid"));
     kill(pid, Signal::SIGKILL).expect("it was running");
     running.wait().expect("it ends");
@@ -124,9 +124,9 @@ fn caller_is_found_among_thousands_of_imported_customers() {
         440,
     );
     let call = phone.call(cluster.service(0), "4008");
-    assert!(call.answered(SOON), "the queue answers");
+    assert!(call.answered(DEADLINE), "the queue answers");
     eventually(
-        SOON,
+        DEADLINE,
         "another node shows the call with its customer",
         || {
             let calls = cluster.api(3).list("/v1/calls")?;
@@ -136,7 +136,7 @@ fn caller_is_found_among_thousands_of_imported_customers() {
         },
     );
     call.hang_up();
-    let card = eventually(SOON, "the call is on the timeline", || {
+    let card = eventually(DEADLINE, "the call is on the timeline", || {
         let card = cluster.api(3).get("/v1/customers/C0000010").ok()?.json;
         let contacts = card["interactions"].as_array()?.len();
         (contacts == 1).then_some(card)
@@ -205,7 +205,7 @@ fn customers_are_edited_with_versions_and_removed() {
         440,
     );
     let call = phone.call(cluster.service(0), "4008");
-    assert!(call.answered(SOON), "the queue answers");
+    assert!(call.answered(DEADLINE), "the queue answers");
     let calls = cluster.api(1).list("/v1/calls").expect("a list");
     assert_eq!(calls[0]["customer"], "C1");
     let pick =
@@ -216,7 +216,7 @@ fn customers_are_edited_with_versions_and_removed() {
         .expect("an answer");
     assert_eq!(answer.status, 200, "{}", answer.text);
     call.hang_up();
-    eventually(SOON, "the call is on the timeline of the other", || {
+    eventually(DEADLINE, "the call is on the timeline of the other", || {
         let card = cluster.api(1).get("/v1/customers/C2").ok()?.json;
         (card["interactions"].as_array()?.len() == 1).then_some(())
     });
@@ -286,7 +286,7 @@ fn call_on(cluster: &Cluster, stop: &AtomicBool) -> Vec<Duration> {
     while !stop.load(Ordering::Relaxed) {
         let asked = Instant::now();
         let call = phone.call(cluster.service(answers.len() % 6), "4008");
-        assert!(call.answered(SOON), "the queue answers");
+        assert!(call.answered(DEADLINE), "the queue answers");
         answers.push(asked.elapsed());
         call.hang_up();
         std::thread::sleep(Duration::from_millis(200));
@@ -372,7 +372,7 @@ fn customers_are_found_as_people_type_them() {
         ("name=gross", "12345678"),
         ("name=meyer%20ute", ""),
     ] {
-        eventually(SOON, query, || {
+        eventually(DEADLINE, query, || {
             let found = cluster
                 .api(1)
                 .list(&format!("/v1/customers?loose=true&{query}"))?;

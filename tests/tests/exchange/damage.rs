@@ -3,11 +3,10 @@
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use rocksdb::{DB, IteratorMode, Options};
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 const FAMILIES: [&str; 6] = ["default", "raft", "state", "crm", "crm_idx", "local"];
 
@@ -73,7 +72,7 @@ pub fn overwrite(path: &Path, offset: u64) {
 pub fn corrupt_sst(data: &Path, family: &str) {
     let store = data.join("store");
     // A compaction may delete a file while the manifest is being read.
-    let db = eventually(Duration::from_secs(10), "the store opens", || {
+    let db = eventually(DEADLINE, "the store opens", || {
         DB::open_cf_for_read_only(&Options::default(), &store, FAMILIES, false).ok()
     });
     let mut files = db.live_files().expect("listed");

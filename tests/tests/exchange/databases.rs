@@ -9,10 +9,9 @@ use std::time::{Duration, Instant};
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::databases::{self, Databases};
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::{manual, programs, tone};
 
-const SOON: Duration = Duration::from_secs(20);
 /// The exchange asks a host that was down after 5, 15 and 35 seconds again, and then every minute.
 const ASKED_AGAIN: Duration = Duration::from_secs(120);
 
@@ -161,7 +160,9 @@ impl Program {
     /// Waits until the program prints this. A database may still be starting.
     fn prints(&self, words: &str, wanted: &str) {
         let run = || programs::run(&mut self.command(words));
-        let said = within_time(SOON, || Some(run().1).filter(|out| out.contains(wanted)));
+        let said = within_time(DEADLINE, || {
+            Some(run().1).filter(|out| out.contains(wanted))
+        });
         let said = said.unwrap_or_else(|| panic!("strowger-sql {words}: {:?}", run()));
         println!("strowger-sql {words}\n{said}");
     }
@@ -192,9 +193,9 @@ fn calls(
     music_hz: u32,
 ) {
     let call = caller.call(cluster.service(0), number);
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     let hears = |hz: u32| {
-        let heard = call.wait(SOON, |_| call.audio().hears(hz));
+        let heard = call.wait(DEADLINE, |_| call.audio().hears(hz));
         assert!(heard.is_some(), "{hz} Hz: {:?}", call.audio().counts());
     };
     hears(QUESTION_HZ);
@@ -202,7 +203,7 @@ fn calls(
     let typed_at = Instant::now();
     if speaks {
         let tones = [QUESTION_HZ, PARCELS_HZ, ORDERS_HZ, MUSIC_HZ];
-        let words = call.wait(SOON, |_| {
+        let words = call.wait(DEADLINE, |_| {
             let heard = call.audio().heard(Duration::from_millis(400));
             let is_loud = tone::loud_stretches(&heard, tone::RATE) > 3;
             is_loud && tone::heard(&heard, tone::RATE, &tones).is_none()
@@ -246,7 +247,7 @@ fn callers_hear_what_databases_know_and_go_on_without() {
     program.prints("/etc/strowger/sql.ini suppliers", "S1");
     program.start();
     for (look_up, key) in [("orders", "471100"), ("accounts", "4711")] {
-        eventually(SOON, &format!("{look_up} answers"), || {
+        eventually(DEADLINE, &format!("{look_up} answers"), || {
             let (code, out, _) = cluster.command(&["look-up", "test", look_up, key]);
             (code == 0).then(|| println!("{out}"))
         });
@@ -263,7 +264,7 @@ fn callers_hear_what_databases_know_and_go_on_without() {
     calls(both, ("4001", "4711#"), true, ORDERS_HZ);
     let (code, _, err) = cluster.command(&["customer", "copy", "people"]);
     assert_eq!(code, 0, "{err}");
-    eventually(SOON, "the customers are copied", || {
+    eventually(DEADLINE, "the customers are copied", || {
         let customer = cluster.any_api().get("/v1/customers/C1").ok()?;
         (customer.json["name"] == "Li Na").then_some(())
     });
@@ -272,7 +273,7 @@ fn callers_hear_what_databases_know_and_go_on_without() {
     // Nobody has asked about these yet, so no answer is kept.
     calls(both, ("4000", "471102#"), false, MUSIC_HZ);
     calls(both, ("4001", "4712#"), false, MUSIC_HZ);
-    eventually(SOON, "operators are told", || {
+    eventually(DEADLINE, "operators are told", || {
         cluster.command(&["flow", "test", "order", "--keys", "471102"]);
         is_told(&cluster)?.then_some(())
     });

@@ -9,10 +9,9 @@ use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::verb;
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::terminal::Terminal;
 
-const SOON: Duration = Duration::from_secs(10);
 /// An extension of `sites/freepbx.csv` and its password there.
 const ANNA: (&str, &str) = ("201", "00112233445566778899aabbccddeeff");
 
@@ -23,9 +22,11 @@ fn phone(cluster: &Cluster, address: IpAddr, user: &str) -> Phone {
 }
 
 fn registers(cluster: &Cluster, phone: &Phone) {
-    eventually(SOON, "the phone registers with its old password", || {
-        (phone.register(cluster.service(0), 60) == Some(200)).then_some(())
-    });
+    eventually(
+        DEADLINE,
+        "the phone registers with its old password",
+        || (phone.register(cluster.service(0), 60) == Some(200)).then_some(()),
+    );
 }
 
 /// Has `site new` ask for everything at a terminal. Enter takes what stands in brackets.
@@ -45,11 +46,11 @@ fn answer_questions(cluster: &Cluster, file: &str) {
         ("SIP server", ""),
         ("Service addresses", ""),
     ] {
-        let asked = terminal.wait(SOON, |text| text.contains(question));
+        let asked = terminal.wait(DEADLINE, |text| text.contains(question));
         assert!(asked.is_some(), "{question}: {}", terminal.text());
         terminal.send(&format!("{answer}\r"));
     }
-    assert_eq!(terminal.ended(SOON), Some(0), "{}", terminal.text());
+    assert_eq!(terminal.ended(DEADLINE), Some(0), "{}", terminal.text());
     let (code, out, err) = cluster.command(&["site", "check", file]);
     assert_eq!(code, 0, "{out}{err}");
     assert!(out.contains("030555010 routes to queue sales"), "{out}");
@@ -76,7 +77,7 @@ fn add_two_hundred_phones(cluster: &Cluster, site: &str) {
         assert_eq!(code, 0, "{out}{err}");
         assert!(out.starts_with(counts), "{out}");
     }
-    eventually(SOON, "the phones are known everywhere", || {
+    eventually(DEADLINE, "the phones are known everywhere", || {
         let mut all = cluster.apis().into_iter();
         let knows = all.all(|api| api.list("/v1/phones").is_some_and(|list| list.len() == 200));
         knows.then_some(())
@@ -99,7 +100,7 @@ fn move_all_machines(cluster: &mut Cluster) {
     }
     cluster.restart_all_with(&[]);
     let api = Api::new(&format!("http://{}:8080", new(2)), cluster.token());
-    eventually(SOON, "all nodes are up at their new addresses", || {
+    eventually(DEADLINE, "all nodes are up at their new addresses", || {
         let nodes = api.list("/v1/nodes")?;
         let is_there = |node: u64| {
             let there = |one: &Value| one["state"] == "up" && one["address"] == new(node).as_str();
@@ -158,7 +159,7 @@ fn a_new_site_is_accepted_as_it_stands() {
 
 #[test]
 fn an_old_call_is_found_and_exported() {
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     let address = "127.0.0.67".parse().expect("an address");
     let (a, b) = (
         phone(&cluster, address, "1001"),
@@ -170,11 +171,11 @@ fn an_old_call_is_found_and_exported() {
     });
     for _ in 0..3 {
         let call = a.call(cluster.service(0), "1002");
-        assert!(call.answered(SOON));
+        assert!(call.answered(DEADLINE));
         call.hang_up();
     }
     let list = |words: &[&str]| cluster.command_list(&[&["cdr", "list"], words].concat());
-    let all = eventually(SOON, "three records", || {
+    let all = eventually(DEADLINE, "three records", || {
         Some(list(&[])).filter(|records| records.len() == 3)
     });
     let cursor = |at: usize| all[at]["cursor"].as_str().unwrap_or_default().to_owned();

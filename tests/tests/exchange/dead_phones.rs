@@ -5,12 +5,11 @@ use std::time::Duration;
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::sipp::{Running, Sipp};
 
 use super::apart::hears;
 
-const SOON: Duration = Duration::from_secs(10);
 /// The other party is told within this time.
 const HALF_A_MINUTE: Duration = Duration::from_secs(30);
 
@@ -64,8 +63,8 @@ fn never_heard(cluster: &Cluster) -> (Running, Phone, Call) {
         .key("talk_ms", "90000")
         .timeout(2 * HALF_A_MINUTE)
         .start();
-    let taken = called.incoming(0, SOON).expect("it rings");
-    let talks = taken.wait(SOON, |view| view.phase == Phase::Up);
+    let taken = called.incoming(0, DEADLINE).expect("it rings");
+    let talks = taken.wait(DEADLINE, |view| view.phase == Phase::Up);
     talks.expect("the phone has answered");
     (caller, called, taken)
 }
@@ -88,10 +87,10 @@ fn party_is_told_when_the_other_phone_has_died() {
         tone_hz: 880,
         answers: true,
     });
-    assert!(dying.registers(SOON), "{}", dying.log());
+    assert!(dying.registers(DEADLINE), "{}", dying.log());
     let talks = [("1004", 620), ("1005", 880)].map(|(number, hz)| {
         let call = caller.call(server, number);
-        assert!(call.answered(SOON), "{number}: {:?}", call.view());
+        assert!(call.answered(DEADLINE), "{number}: {:?}", call.view());
         hears(&call, hz, number);
         (number, call)
     });
@@ -102,8 +101,8 @@ fn party_is_told_when_the_other_phone_has_died() {
     let leaving = phone(&cluster, "1006", 500);
     let rung = phone(&cluster, "1007", 700);
     leaving.call(server, "1007");
-    let ring = rung.incoming(0, SOON).expect("it rings");
-    eventually(SOON, "a question to the caller", || {
+    let ring = rung.incoming(0, DEADLINE).expect("it rings");
+    eventually(DEADLINE, "a question to the caller", || {
         (leaving.options_seen() > 0).then_some(())
     });
 
@@ -116,7 +115,7 @@ fn party_is_told_when_the_other_phone_has_died() {
     drop(mute);
     for (number, call) in talks {
         // The announcement plays before the BYE.
-        let told = call.ended(HALF_A_MINUTE + SOON);
+        let told = call.ended(HALF_A_MINUTE + DEADLINE);
         let told = told.unwrap_or_else(|| panic!("{number}: {:?}", call.view()));
         assert!(told.ended_by_peer, "{number}: {told:?}");
     }
@@ -136,7 +135,7 @@ fn phone_that_changes_its_call_without_pause_is_refused() {
     let called = phone(&cluster, "1004", 620);
     called.set_policy(AT_ONCE);
     let call = caller.call(cluster.service(0), "1004");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     let changes = (0..20).flat_map(|_| [call.hold(), call.resume()]);
     let statuses: Vec<Option<u16>> = changes.collect();
     assert!(

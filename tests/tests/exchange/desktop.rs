@@ -11,11 +11,10 @@ use strowger_tests::browser::{self, Browser};
 use strowger_tests::chat::Visitor;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::agent_page::{await_state, page};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const LATENCY: Duration = Duration::from_secs(1);
 /// Records the page's commands, its completed reads of the desk, and whether it ever reported an outage or failover.
 const OBSERVE: &str = "{ Object.assign(window, { commands: [], reads: 0, hadTrouble: false });
@@ -36,7 +35,7 @@ fn post(cluster: &Cluster, path: &str, body: &Value) -> Value {
 }
 
 fn await_true(page: &mut Browser, condition: &str) {
-    eventually(TIMEOUT, condition, || {
+    eventually(DEADLINE, condition, || {
         (page.run(condition) == true).then_some(())
     });
 }
@@ -49,7 +48,7 @@ fn desk_phone(cluster: &Cluster) -> Phone {
         440,
     );
     phone.set_policy(Policy::Ring);
-    eventually(TIMEOUT, "the phone registers", || {
+    eventually(DEADLINE, "the phone registers", || {
         (phone.register(cluster.service(1), 600) == Some(200)).then_some(())
     });
     phone
@@ -103,7 +102,7 @@ fn typing_changes_no_state() {
         json!([])
     );
     assert_typing_is_inert(&mut page);
-    phone.incoming(0, TIMEOUT).expect("it rings").answer();
+    phone.incoming(0, DEADLINE).expect("it rings").answer();
     await_state(&mut page, "On call");
     assert_typing_is_inert(&mut page);
     page.run("localStorage.setItem('shortcuts', 'single')");
@@ -120,7 +119,7 @@ fn typing_changes_no_state() {
     page.click("#reply");
     assert_typing_is_inert(&mut page);
     page.shortcut("o");
-    page.shows_in(TIMEOUT, "dialog", "open conversations (1)");
+    page.shows_in(DEADLINE, "dialog", "open conversations (1)");
     page.press_each("ok, 1 moment\n");
     assert_eq!(page.run("commands"), json!([]));
     page.click("#choice-1");
@@ -153,7 +152,7 @@ fn slow_link_is_no_outage_and_still_fails_over() {
     // A frozen node is the slower case, since it closes no connection.
     cluster.signal(1, Signal::SIGSTOP);
     let frozen = Instant::now();
-    page.shows(TIMEOUT, "Reconnected");
+    page.shows(DEADLINE, "Reconnected");
     println!("failover after {:?}", frozen.elapsed());
     assert!(frozen.elapsed() < 8 * LATENCY);
     page.shortcut("p");

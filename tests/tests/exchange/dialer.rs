@@ -10,13 +10,12 @@ use std::time::Duration;
 use serde_json::Value;
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::rtp::Light;
 use strowger_tests::sipp::Sipp;
 
 use super::apart::{answers, hears};
 
-const SOON: Duration = Duration::from_secs(30);
 const CARRIER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 52)), 5_070);
 const AGENT_HZ: u32 = 440;
 
@@ -57,7 +56,7 @@ fn import(cluster: &Cluster, campaign: &str, leads: Range<usize>) {
 }
 
 fn campaign(cluster: &Cluster, what: &str, fits: impl Fn(&Value) -> bool) -> Value {
-    eventually(SOON, what, || {
+    eventually(DEADLINE, what, || {
         let answer = cluster.any_api().get("/v1/campaigns/offer").ok()?;
         fits(&answer.json).then_some(answer.json)
     })
@@ -89,7 +88,7 @@ fn surplus_calls_reach_an_agent_or_the_opt_out_offer() {
         campaign["dialer"]["ringing"] == 2
     });
     let [served, abandoned] =
-        [0, 1].map(|n| carrier.incoming(n, SOON).expect("the campaign dials"));
+        [0, 1].map(|n| carrier.incoming(n, DEADLINE).expect("the campaign dials"));
     assert_eq!(served.peer_message().user("From"), "4008");
     run(&cluster, &["agent", "pause", "a2"]);
     served.answer();
@@ -98,12 +97,12 @@ fn surplus_calls_reach_an_agent_or_the_opt_out_offer() {
     assert_eq!(live.len(), 1, "{live:?}");
     assert_eq!(live[0]["agent"], "a1");
     abandoned.answer();
-    eventually(SOON, "the message plays", || {
+    eventually(DEADLINE, "the message plays", || {
         let samples = abandoned.audio().heard(Duration::from_millis(200));
         samples.iter().any(|sample| *sample > 2_000).then_some(())
     });
     abandoned.audio().dial("9");
-    let entry = eventually(SOON, "the opt-out", || {
+    let entry = eventually(DEADLINE, "the opt-out", || {
         cluster.command_list(&["dnc", "list"]).pop()
     });
     assert_eq!(entry["number"], abandoned.peer_message().user("To"));
@@ -112,7 +111,7 @@ fn surplus_calls_reach_an_agent_or_the_opt_out_offer() {
     let caller = phone(&cluster, 9);
     let inbound = caller.call(cluster.service(1), "4008");
     abandoned
-        .ended(SOON)
+        .ended(DEADLINE)
         .expect("the confirmation ends the call");
     served.hang_up();
     campaign(&cluster, "the agents leave", |campaign| {
@@ -139,11 +138,13 @@ fn preview(cluster: &Cluster, agent: &Phone, carrier: &Phone) {
     import(cluster, "renewal", 20..21);
     run(cluster, &["agent", "ready", "a2"]);
     run(cluster, &["task", "next", "a2"]);
-    let call = agent.incoming(rung, SOON).expect("the agent is called");
-    assert!(call.answered(SOON));
+    let call = agent.incoming(rung, DEADLINE).expect("the agent is called");
+    assert!(call.answered(DEADLINE));
     assert!(carrier.incoming(dialled, Duration::from_secs(1)).is_none());
     call.audio().dial("1");
-    let callee = carrier.incoming(dialled, SOON).expect("the digit dials");
+    let callee = carrier
+        .incoming(dialled, DEADLINE)
+        .expect("the digit dials");
     callee.answer();
     hears(&callee, AGENT_HZ, "the previewed callee");
 }
@@ -171,14 +172,14 @@ fn no_lead_is_lost_or_dialled_twice_when_the_pacing_node_is_killed() {
     let light = Light::start();
     let _agents = [1, 2, 3, 4, 5, 6].map(|n| phone(&cluster, n).served_by(&light));
     let carrier = Phone::at(CARRIER, "carrier", "", 880).served_by(&light);
-    let node = eventually(SOON, "the queue's actor runs", || {
+    let node = eventually(DEADLINE, "the queue's actor runs", || {
         let actors = cluster.command_list(&["actor", "list"]);
         node_number(&actors.iter().find(|actor| actor["kind"] == "queue")?["node"])
     });
     let api = cluster.api(node % 3 + 1);
     import(&cluster, "offer", 0..LEADS);
     let mut is_killed = false;
-    let totals = eventually(8 * SOON, "the list is worked off", || {
+    let totals = eventually(3 * DEADLINE, "the list is worked off", || {
         let calls = carrier.calls();
         for (n, call) in calls.iter().enumerate() {
             act_as_callee(n, call);

@@ -3,17 +3,15 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use crate::damage::{data, entries, flip, open};
 use serde_json::{Value, json};
-use strowger_tests::cluster::{Cluster, is_gone};
+use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file, verb};
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
+use strowger_tests::process::is_gone;
 use strowger_tests::programs;
-
-const SOON: Duration = Duration::from_secs(20);
 
 /// Writes of a client that were acknowledged: extensions that it imported, one at a time.
 struct History<'a> {
@@ -36,7 +34,7 @@ impl<'a> History<'a> {
         let name = self.next.to_string();
         self.next += 1;
         let body = json!({ "file": "f.csv", "text": format!("extension,password\n{name},p\n") });
-        let taken = within_time(SOON, || {
+        let taken = within_time(DEADLINE, || {
             let mut apis = self.cluster.apis().into_iter();
             apis.find_map(|api| {
                 let answer = api.post("/v1/extensions/import", &body).ok()?;
@@ -54,7 +52,7 @@ impl<'a> History<'a> {
     /// Checks that all acknowledged extensions exist on each of these nodes.
     fn check(&self, nodes: &[u64]) {
         for node in nodes {
-            eventually(SOON, "everything acknowledged is there", || {
+            eventually(DEADLINE, "everything acknowledged is there", || {
                 let rows = self.cluster.api(*node).list("/v1/extensions")?;
                 let has = |name: &String| rows.iter().any(|row| row["extension"] == name.as_str());
                 self.acknowledged.iter().all(has).then_some(())
@@ -65,7 +63,7 @@ impl<'a> History<'a> {
 
 /// An alarm with this code, as node `asked` reports it.
 pub fn alarm(cluster: &Cluster, asked: u64, code: &str) -> Value {
-    eventually(SOON, code, || {
+    eventually(DEADLINE, code, || {
         let overview = cluster.api(asked).get("/v1/overview").ok()?.json;
         let alarms = overview["alarms"].as_array()?.clone();
         alarms.into_iter().find(|alarm| alarm["code"] == code)
@@ -75,7 +73,7 @@ pub fn alarm(cluster: &Cluster, asked: u64, code: &str) -> Value {
 /// Waits until the others have taken the addresses of `node`.
 pub fn declared_down(cluster: &Cluster, node: u64) {
     let other = cluster.api(node % 3 + 1);
-    eventually(SOON, "its addresses have moved", || {
+    eventually(DEADLINE, "its addresses have moved", || {
         let nodes = other.list("/v1/nodes")?;
         let id = format!("node_{node}");
         let node = nodes.iter().find(|node| node["id"] == id.as_str())?;
@@ -148,7 +146,7 @@ fn writes_fail(faults: &[(&str, bool)]) {
         std::fs::write(&word, fault).expect("written");
         history.write_many(5);
         if fault == "eio" {
-            eventually(SOON, "its process ends and says why", || {
+            eventually(DEADLINE, "its process ends and says why", || {
                 let log = cluster.log(node);
                 let told = log.iter().any(|line| line.to_string().contains("SW0443"));
                 (told && is_gone(cluster.pid(node))).then_some(())
@@ -217,7 +215,7 @@ fn disk_hangs(turns: &[bool]) {
         std::fs::remove_file(&word).expect("removed");
         history.check(&[1, 2, 3]);
         next = history.next;
-        eventually(SOON, "the node is up again", || {
+        eventually(DEADLINE, "the node is up again", || {
             let nodes = cluster.any_api().list("/v1/nodes")?;
             nodes.iter().all(|node| node["state"] == "up").then_some(())
         });
@@ -254,7 +252,7 @@ fn a_call_rejected_during_a_disk_stall_never_rings() {
     ];
     let mut cluster = Cluster::start("basic.toml");
     let node = faulty(&mut cluster, true, &environment);
-    let address = eventually(SOON, "the leader holds an address", || {
+    let address = eventually(DEADLINE, "the leader holds an address", || {
         cluster
             .sip()
             .iter()
@@ -268,10 +266,10 @@ fn a_call_rejected_during_a_disk_stall_never_rings() {
     });
     std::fs::write(&word, "hang").expect("written");
     let call = caller.call(address, "1004");
-    assert_eq!(call.ended(SOON).and_then(|view| view.status), Some(503));
+    assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(503));
     declared_down(&cluster, node);
     let peer = cluster.api(others(node)[0]);
-    eventually(SOON, "no call is left", || {
+    eventually(DEADLINE, "no call is left", || {
         peer.list("/v1/calls").filter(Vec::is_empty)
     });
     assert!(callee.calls().is_empty(), "the callee rang");
@@ -356,7 +354,7 @@ fn damaged_old_or_lost_data_are_refused_and_node_rejoins() {
     let (code, _, err) = verb("join", &file, &["--token", &token]);
     assert_eq!(code, 0, "{err}");
     let fresh = Daemon::run(&file, 4);
-    eventually(SOON, "it votes and has everything", || {
+    eventually(DEADLINE, "it votes and has everything", || {
         let nodes = fresh.api().list("/v1/nodes")?;
         let up = nodes.iter().filter(|row| row["state"] == "up").count();
         let learns = nodes.iter().any(|row| row["role"] == "learner");

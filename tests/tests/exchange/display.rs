@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(10);
 const AT_ONCE: Policy = Policy::Answer {
     after: Duration::ZERO,
     talk: None,
@@ -34,23 +33,23 @@ fn colleagues_see_names_and_learn_of_a_transfer() {
     let [caller, called, third] = ["1001", "1002", "1003"].map(|user| phone(&cluster, user));
     caller.allow_update();
     let call = caller.call(cluster.service(0), "1002");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     assert_eq!(told(&call, "P-Asserted-Identity"), "\"Bo Li\" <sip:1002");
     assert_eq!(told(&call, "Remote-Party-ID"), "\"Bo Li\" <sip:1002");
-    let talk = called.incoming(0, SOON).expect("it rang there");
+    let talk = called.incoming(0, DEADLINE).expect("it rang there");
     assert_eq!(told(&talk, "From"), "\"陈晓明\" <sip:1001");
     assert_eq!(call.view().connected, None, "it knows already");
     assert_eq!(talk.refer("1003"), Some(202));
     let passed = third
-        .incoming(0, SOON)
+        .incoming(0, DEADLINE)
         .expect("the colleague's phone rings");
     assert_eq!(told(&passed, "From"), "\"陈晓明\" <sip:1001");
-    let named = eventually(SOON, "the caller's phone shows the colleague", || {
+    let named = eventually(DEADLINE, "the caller's phone shows the colleague", || {
         call.view().connected
     });
     assert!(named.starts_with("\"Cy Wu\" <sip:1003@"), "{named}");
     call.hang_up();
-    passed.ended(SOON).expect("the other side is told");
+    passed.ended(DEADLINE).expect("the other side is told");
 }
 
 #[test]
@@ -71,20 +70,20 @@ fn customers_have_names_inside_and_nobody_has_outside() {
     let customer = Phone::at(town, "01062345678", "", 620);
     customer.set_policy(AT_ONCE);
     let call = customer.call(cluster.service(0), "4010");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     assert_eq!(told(&call, "P-Asserted-Identity"), "", "nothing leaves");
-    let talk = called.incoming(0, SOON).expect("it rang there");
+    let talk = called.incoming(0, DEADLINE).expect("it rang there");
     let from = told(&talk, "From");
     assert!(from.starts_with("\"Lee\" <sip:"), "{from}");
     call.hang_up();
-    talk.ended(SOON).expect("the other side is told");
+    talk.ended(DEADLINE).expect("the other side is told");
 
     let call = caller.call(cluster.service(0), "962345678");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     let shown = told(&call, "P-Asserted-Identity");
     assert_eq!(shown, "\"Lee\" <sip:962345678", "as it was dialled");
-    let outside = customer.incoming(1, SOON).expect("it rang there");
+    let outside = customer.incoming(1, DEADLINE).expect("it rang there");
     assert_eq!(told(&outside, "From"), "<sip:1001");
     call.hang_up();
-    outside.ended(SOON).expect("the other side is told");
+    outside.ended(DEADLINE).expect("the other side is told");
 }

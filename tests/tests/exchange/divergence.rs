@@ -6,10 +6,9 @@ use std::time::Duration;
 use rocksdb::{DB, IteratorMode, Options};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
-const SOON: Duration = Duration::from_secs(10);
 /// Hashes are compared every ten seconds.
 const FOUND_OUT: Duration = Duration::from_secs(40);
 /// The key of the queue's figures, without group and table: tenant, kind, name.
@@ -38,9 +37,9 @@ fn tamper(store: &Path) {
 
 fn call_4008(cluster: &Cluster, caller: &Phone, service: usize) {
     let call = caller.call(cluster.service(service), "4008");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
-    call.ended(SOON).expect("the call ends");
+    call.ended(DEADLINE).expect("the call ends");
 }
 
 #[test]
@@ -54,14 +53,14 @@ fn node_whose_state_differs_is_fenced_off_and_others_go_on() {
     );
     call_4008(&cluster, &caller, 0);
     let wrong = cluster.leader() % 3 + 1;
-    eventually(SOON, "the caller is counted everywhere", || {
+    eventually(DEADLINE, "the caller is counted everywhere", || {
         let figures = cluster.api(wrong).list("/v1/figures")?;
         (figures.first()?["abandoned"] == 1).then_some(())
     });
     cluster.end(wrong);
     tamper(&cluster.dir().join(format!("n{wrong}/data/store")));
     cluster.restart(wrong);
-    let broken = eventually(SOON, "the check of every second notices", || {
+    let broken = eventually(DEADLINE, "the check of every second notices", || {
         cluster
             .api(wrong)
             .metric("strowger_invariant_breaches_total", &[])
@@ -85,7 +84,7 @@ fn node_whose_state_differs_is_fenced_off_and_others_go_on() {
         "{alarm}"
     );
     eventually(
-        SOON,
+        DEADLINE,
         "its process has ended and its addresses have moved",
         || {
             let nodes = other.list("/v1/nodes")?;
@@ -101,7 +100,7 @@ fn node_whose_state_differs_is_fenced_off_and_others_go_on() {
     println!("calls at all six addresses go on");
 
     let file = cluster.dir().join(format!("n{wrong}/node.toml"));
-    let (code, said) = eventually(SOON, "its data has been let go", || {
+    let (code, said) = eventually(DEADLINE, "its data has been let go", || {
         let mut command = programs::strowgerd();
         let again = command.arg("run").arg("--config").arg(&file).output();
         let again = again.expect("the program can be started");

@@ -1,16 +1,13 @@
 //! `strowgerd doctor --data`: it accepts sound data and finds every kind of damage.
 
 use std::path::Path;
-use std::time::Duration;
 
 use crate::damage::{data, entries, flip, keys, open};
 use serde_json::Value;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
-
-const SOON: Duration = Duration::from_secs(10);
 
 /// Runs it. Returns exit code, findings and standard error.
 fn doctor(folder: &Path) -> (i32, Value, String) {
@@ -42,10 +39,10 @@ fn sound_data_is_fine_and_every_damage_is_found_and_named() {
         440,
     );
     let call = caller.call(cluster.service(0), "4008");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
-    call.ended(SOON).expect("the call ends");
-    eventually(SOON, "the record is everywhere", || {
+    call.ended(DEADLINE).expect("the call ends");
+    eventually(DEADLINE, "the record is everywhere", || {
         (1..=3)
             .all(|node| cluster.api(node).cdrs().is_some_and(|rows| rows.len() == 1))
             .then_some(())
@@ -132,7 +129,7 @@ fn sound_data_is_fine_and_every_damage_is_found_and_named() {
 
     // The node runs with a damaged sound file, and fetches an intact one.
     cluster.restart(node);
-    eventually(Duration::from_secs(40), "the sound file is whole", || {
+    eventually(DEADLINE, "the sound file is whole", || {
         let whole = std::fs::read(&sounds[0]).ok()?;
         let name = hex::encode(blake3::hash(&whole).as_bytes());
         sounds[0].ends_with(name).then_some(())

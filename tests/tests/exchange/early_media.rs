@@ -5,10 +5,10 @@ use std::net::{SocketAddr, UdpSocket};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::phone::message::{Message, audio_of, response_to};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::rtp::Audio;
 
-use super::apart::{SOON, hears};
+use super::apart::hears;
 
 /// The site is in China.
 const RINGBACK_HZ: u32 = 450;
@@ -45,7 +45,7 @@ struct Carrier {
 }
 
 fn receive(socket: &UdpSocket, method: &str) -> (Message, SocketAddr) {
-    socket.set_read_timeout(Some(SOON)).expect("set");
+    socket.set_read_timeout(Some(DEADLINE)).expect("set");
     let mut bytes = [0; 4_096];
     loop {
         let (length, from) = socket.recv_from(&mut bytes).expect(method);
@@ -124,7 +124,7 @@ fn ringback_fills_in_for_early_media_and_dtmf_passes() {
         call.info("application/dtmf-relay", "Signal=5\r\n"),
         Some(200)
     );
-    eventually(SOON, "the carrier gets the digit", || {
+    eventually(DEADLINE, "the carrier gets the digit", || {
         (carrier.audio.counts().digits == "5").then_some(())
     });
     carrier.reply(180, Some("inactive"));

@@ -14,11 +14,11 @@ mod withheld;
 use serde_json::{Value, json};
 use strowger_tests::channel_failover::{self, CUSTOMERS, Remote};
 use strowger_tests::cluster::{Cluster, node_number};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use self::provider::Provider;
 use super::agentless::{start_text_campaign, task_when};
-use super::company_network::{SOON, apply};
+use super::company_network::apply;
 
 const ACCOUNT: &str = r#"
 [[email]]
@@ -46,7 +46,7 @@ pub(super) fn configure(cluster: &Cluster, sections: &str) {
     assert_eq!(code, 0, "{out}{err}");
     if sections.contains("imap =") {
         // Mail that arrives before the first connection is imported in another order.
-        eventually(SOON, "the mailbox is connected", || {
+        eventually(DEADLINE, "the mailbox is connected", || {
             cluster.any_api().list("/v1/email-imports")?.pop()
         });
     }
@@ -65,14 +65,14 @@ pub(super) fn field<'a>(value: &'a Value, name: &str) -> &'a str {
 }
 
 fn messages(cluster: &Cluster) -> Vec<Value> {
-    eventually(SOON, "messages are listed", || {
+    eventually(DEADLINE, "messages are listed", || {
         channel_failover::messages(&cluster.any_api(), "email")
     })
 }
 
 /// Waits for the message that begins with `text` to reach a status.
 pub(super) fn expect_in(cluster: &Cluster, channel: &str, text: &str, status: &str) -> Value {
-    eventually(SOON, &format!("{text} is {status}"), || {
+    eventually(DEADLINE, &format!("{text} is {status}"), || {
         let mut all = channel_failover::messages(&cluster.any_api(), channel)?.into_iter();
         all.find(|message| field(message, "text").starts_with(text) && message["status"] == status)
     })
@@ -99,7 +99,7 @@ fn send(cluster: &Cluster, to: &str, text: &str) -> Value {
 
 /// Waits for a result of `doctor`'s connector check, and returns its detail.
 pub(super) fn doctor(cluster: &Cluster, result: &str) -> String {
-    eventually(SOON, &format!("connectors are {result}"), || {
+    eventually(DEADLINE, &format!("connectors are {result}"), || {
         let checks: Vec<Value> =
             serde_json::from_str(&cluster.command(&["doctor", "--output", "json"]).1).ok()?;
         let check = checks
@@ -194,7 +194,7 @@ fn auto_replies_do_not_loop(cluster: &Cluster, provider: &Provider) {
     ] {
         provider.deliver(mail(from, headers, text));
     }
-    let sent = eventually(SOON, "the last sender is acknowledged", || {
+    let sent = eventually(DEADLINE, "the last sender is acknowledged", || {
         Some(provider.sent())
             .filter(|sent| sent.iter().any(|one| one["to"] == "person@example.org"))
     });

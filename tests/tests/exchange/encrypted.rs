@@ -7,9 +7,9 @@ use serde_json::Value;
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::apart::{SOON, answers, hears};
+use super::apart::{answers, hears};
 
 /// Extensions may encrypt their sound, and the first service address is accompanied by one of IPv6.
 fn start() -> Cluster {
@@ -53,7 +53,7 @@ impl Line {
         let (own, other) = (&self.phone, &other.phone);
         let before = other.calls().len();
         let call = own.call(self.server, other.user());
-        let answered = other.incoming(before, SOON);
+        let answered = other.incoming(before, DEADLINE);
         let answered = answered.unwrap_or_else(|| panic!("it does not ring: {:?}", call.view()));
         hears(&call, other.tone_hz(), own.user());
         hears(&answered, own.tone_hz(), other.user());
@@ -85,14 +85,14 @@ fn talks_of_unlike_phones_outlive_their_node() {
         tone_hz: 440,
         answers: false,
     });
-    assert!(caller.registers(SOON), "{}", caller.log());
+    assert!(caller.registers(DEADLINE), "{}", caller.log());
 
     caller.dial(&format!("sip:1004@{}", dying.ip()));
-    let other = called.incoming(0, SOON).expect("it rings there");
+    let other = called.incoming(0, DEADLINE).expect("it rings there");
     let both_hear = |what: &str| {
         let before = caller.tenths_of(620);
         hears(&other, 440, what);
-        eventually(SOON, what, || {
+        eventually(DEADLINE, what, || {
             (caller.tenths_of(620) >= before + 5).then_some(())
         });
     };
@@ -121,13 +121,13 @@ fn talks_of_unlike_phones_outlive_their_node() {
     hears(&across[0], 500, "the phone with IPv6 hears on");
     hears(&across[1], 700, "the phone with IPv4 hears on");
     caller.hang_up();
-    other.ended(SOON).expect("it is told");
+    other.ended(DEADLINE).expect("it is told");
     across[0].hang_up();
-    across[1].ended(SOON).expect("it is told");
+    across[1].ended(DEADLINE).expect("it is told");
 
     println!("the phone with IPv4 calls the one with IPv6, at the next node");
     let [call, back] = old.talk_with(&new);
     call.hang_up();
-    back.ended(SOON).expect("it is told");
+    back.ended(DEADLINE).expect("it is told");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

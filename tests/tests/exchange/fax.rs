@@ -6,9 +6,9 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Changes, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::apart::{SOON, answers, hears};
+use super::apart::{answers, hears};
 use super::wide_band::{hears_in, shows};
 
 /// Datagrams of each side.
@@ -40,7 +40,7 @@ fn passes(ends: [&Call; 2], round: u8) {
     first.audio().send_fax(pages(1, round));
     second.audio().send_fax(pages(2, round));
     for (end, side) in [(first, 2), (second, 1)] {
-        eventually(SOON, "all datagrams arrive", || {
+        eventually(DEADLINE, "all datagrams arrive", || {
             (came(end, side, round).len() >= usize::from(DATAGRAMS)).then_some(())
         });
         assert!(came(end, side, round) == pages(side, round), "side {side}");
@@ -73,8 +73,8 @@ fn fax_passes_as_both_ends_have_it_or_not_at_all() {
     };
     let (caller, called) = (phone("1003", 440), phone("1004", 620));
     let call = caller.call(dying[0], "1004");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    let other = called.incoming(0, SOON).expect("it was answered there");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    let other = called.incoming(0, DEADLINE).expect("it was answered there");
     hears(&call, 620, "the caller");
     hears(&other, 440, "the called phone");
 
@@ -98,7 +98,7 @@ fn fax_passes_as_both_ends_have_it_or_not_at_all() {
     println!("node {victim} is killed");
     cluster.kill(victim);
     for (from, to) in [(&call, &other), (&other, &call)] {
-        eventually(SOON, "fax passes again", || {
+        eventually(DEADLINE, "fax passes again", || {
             from.audio().send_fax(vec![vec![0, 0, 9, 9]]);
             (!came(to, 9, 9).is_empty()).then_some(())
         });
@@ -117,7 +117,7 @@ fn fax_passes_as_both_ends_have_it_or_not_at_all() {
     let before = called.changes_seen();
     std::thread::scope(|scope| {
         let asks = scope.spawn(|| call.offer_fax());
-        eventually(SOON, "the phone is asked", || {
+        eventually(DEADLINE, "the phone is asked", || {
             (called.changes_seen() > before).then_some(())
         });
         assert_eq!(other.hold(), Some(200), "a hold waits for nothing");
@@ -126,14 +126,14 @@ fn fax_passes_as_both_ends_have_it_or_not_at_all() {
     assert_eq!(other.resume(), Some(200));
     hears(&call, 620, "after the hold");
     call.hang_up();
-    other.ended(SOON).expect("it is told");
+    other.ended(DEADLINE).expect("it is told");
 
     println!("a fax machine that has no T.38 wants G.711");
     caller.speak_g722();
     called.speak_g722();
     let call = caller.call(living[0], "1004");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    let other = called.incoming(1, SOON).expect("it was answered there");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    let other = called.incoming(1, DEADLINE).expect("it was answered there");
     hears_in(&call, 620, true, "the caller in G.722");
     call.audio().speak_g711();
     assert_eq!(call.resume(), Some(200));

@@ -7,17 +7,14 @@ pub mod pages;
 
 use std::fs;
 use std::sync::mpsc::Receiver;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_tests::cluster::{Cluster, node_number};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use self::gateway::Gateway;
 use self::gateway::Media::{Audio, T38};
 use super::mailboxes::mail_server;
-
-const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A cluster with a trunk to each of 127.0.0.51 to 59, which is dialled with that prefix.
 fn start(nodes: u8, library: &str) -> (Cluster, Receiver<Vec<String>>) {
@@ -64,7 +61,7 @@ fn outcome(fax: &Value) -> Value {
 
 /// The transports of all received faxes, which must have these pages.
 fn received(cluster: &Cluster, count: usize, bitmaps: &[Vec<u8>]) -> Vec<String> {
-    let faxes = eventually(TIMEOUT, "all faxes are stored", || {
+    let faxes = eventually(2 * DEADLINE, "all faxes are stored", || {
         let mut faxes = cluster.any_api().list("/v1/faxes")?;
         faxes.retain(|fax| fax["direction"] == "in");
         (faxes.len() >= count).then_some(faxes)
@@ -230,7 +227,7 @@ fn faxes_arrive_however_the_gateway_negotiates() {
         .any_api()
         .list("/v1/interactions?channel=fax&queue=main&state=waiting");
     assert_eq!(waiting.map(|faxes| faxes.len()), Some(4));
-    let letter = letters.recv_timeout(TIMEOUT).expect("an e-mail");
+    let letter = letters.recv_timeout(2 * DEADLINE).expect("an e-mail");
     for line in [
         "Subject: Fax, 1 page, from +49305550100",
         "Content-Type: application/pdf",
@@ -248,7 +245,7 @@ fn missing_library_is_reported_by_send_and_doctor() {
         code == 1 && error.to_string().contains("SW0840"),
         "{code}: {error}"
     );
-    eventually(TIMEOUT, "doctor names the package", || {
+    eventually(2 * DEADLINE, "doctor names the package", || {
         let (_, output, _) = cluster.command(&["doctor", "--output", "csv"]);
         output
             .lines()
@@ -273,12 +270,12 @@ fn fax_is_retried_or_marked_unknown_when_its_node_dies() {
                 .sum::<u32>()
         });
         let (_, fax) = send(&cluster, &format!("{host}0305550100"), &["--line", line]);
-        let owner = eventually(TIMEOUT, "the call is answered", || {
+        let owner = eventually(2 * DEADLINE, "the call is answered", || {
             let calls = cluster.any_api().list("/v1/calls")?;
             node_number(&calls.iter().find(|call| call["state"] == "announcing")?["node"])
         });
         cluster.kill(owner);
-        eventually(TIMEOUT, "the fax has its final state", || {
+        eventually(2 * DEADLINE, "the fax has its final state", || {
             let faxes = cluster.any_api().list("/v1/faxes")?;
             faxes
                 .iter()

@@ -3,13 +3,12 @@
 
 use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::path::Path;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_tests::clock::Clock;
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::phone::{Call, Phase, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::terminal::Terminal;
 use strowger_tests::tone;
 
@@ -17,7 +16,6 @@ use super::alarms::{is_over, stands};
 use super::apart::{answers, hears};
 use super::customers::alike;
 
-const SOON: Duration = Duration::from_secs(15);
 const CARRIER_HZ: u32 = 620;
 const REPAIRS_HZ: u32 = 900;
 /// A number in town that is not one of the office.
@@ -137,8 +135,8 @@ fn at(last: u8) -> IpAddr {
 fn talk(from: &Phone, server: SocketAddr, number: &str, to: &Phone) -> [Call; 2] {
     let before = to.calls().len();
     let call = from.call(server, number);
-    assert!(call.answered(SOON), "{number}: {:?}", call.view());
-    let taken = to.incoming(before, SOON);
+    assert!(call.answered(DEADLINE), "{number}: {:?}", call.view());
+    let taken = to.incoming(before, DEADLINE);
     [call, taken.expect("it was answered there")]
 }
 
@@ -165,14 +163,14 @@ fn sent(cluster: &Cluster, from: &Phone, number: &str, to: &Phone) -> String {
 
 /// Waits until no call is left, so that the next ones find every channel free.
 fn quiet(cluster: &Cluster) {
-    eventually(SOON, "every call is over", || {
+    eventually(DEADLINE, "every call is over", || {
         let calls = cluster.api(1).list("/v1/calls")?;
         calls.is_empty().then_some(())
     });
 }
 
 fn channels_in_use(cluster: &Cluster, wanted: usize) {
-    eventually(SOON, &format!("{wanted} channels are in use"), || {
+    eventually(DEADLINE, &format!("{wanted} channels are in use"), || {
         let trunks = cluster.api(1).list("/v1/trunks")?;
         (trunks.first()?["in_use"] == wanted).then_some(())
     });
@@ -213,7 +211,9 @@ fn an_office_calls_and_is_called_on_its_first_day() {
     println!("phones and browsers find the ports for encrypted signalling");
     for port in [5_061, 5_443] {
         let at = SocketAddr::new(cluster.service(1).ip(), port);
-        eventually(SOON, "the port is served", || TcpStream::connect(at).ok());
+        eventually(DEADLINE, "the port is served", || {
+            TcpStream::connect(at).ok()
+        });
     }
 
     println!("a phone whose server is `localhost` registers, calls and is called");
@@ -232,7 +232,7 @@ fn an_office_calls_and_is_called_on_its_first_day() {
     hears(&call, 700, "the caller");
     let before = carrier.calls().len();
     assert_eq!(taken.refer(OUTSIDE), Some(202));
-    carrier.incoming(before, SOON).expect("it rings there");
+    carrier.incoming(before, DEADLINE).expect("it rings there");
     call.hang_up();
     quiet(&cluster);
 
@@ -258,7 +258,7 @@ fn calls_out_are_bounded(cluster: &Cluster, phone: &Phone, carrier: &Phone) -> V
     let talking = talks(cluster, phone, carrier, 4);
     for _ in 0..5 {
         let refused = phone.call(cluster.service(4), OUTSIDE);
-        refused.ended(SOON).expect("it is refused");
+        refused.ended(DEADLINE).expect("it is refused");
         let answer = refused.peer_message().start;
         assert_eq!(answer, "SIP/2.0 403 Too many calls over trunks");
     }
@@ -289,7 +289,7 @@ fn emergency_call_takes_a_channel(
     println!("an emergency call ends the youngest of them");
     let [help, _] = talk(phone, cluster.service(2), "110", carrier);
     let (youngest, others) = lines.split_last().expect("there are five");
-    let view = youngest.ended(SOON).expect("it makes room");
+    let view = youngest.ended(DEADLINE).expect("it makes room");
     assert!(view.ended_by_peer, "{view:?}");
     let left = || talking.iter().chain(others).chain([&help]);
     for call in left() {
@@ -298,7 +298,7 @@ fn emergency_call_takes_a_channel(
     let oldest = talking.first().expect("there are four");
     oldest.audio().forget();
     hears(oldest, CARRIER_HZ, "the oldest call goes on");
-    let record = eventually(SOON, "the call that made room has its record", || {
+    let record = eventually(DEADLINE, "the call that made room has its record", || {
         row_of(cluster.api(2).cdrs()?, youngest)
     });
     assert_eq!(record["q850"], 8, "preemption: {record:#}");
@@ -318,7 +318,7 @@ fn old_records_go_everywhere(cluster: &Cluster, clock: &Clock) {
     }
     crate::wrong_clock::confirm_date(cluster, LEAP_H as u64 * 3_600);
     for node in 1..=3 {
-        eventually(SOON, &format!("node {node} has no record left"), || {
+        eventually(DEADLINE, &format!("node {node} has no record left"), || {
             cluster.api(node).cdrs()?.is_empty().then_some(())
         });
         // Its hour is elapsed time, which a jump of the date does not shorten.
@@ -353,20 +353,20 @@ impl Callers {
 /// A caller whom the queue behind `number` has answered.
 fn waits(cluster: &Cluster, phone: &Phone, number: &str) -> Call {
     let call = phone.call(cluster.service(0), number);
-    assert!(call.answered(SOON), "{number}: {:?}", call.view());
+    assert!(call.answered(DEADLINE), "{number}: {:?}", call.view());
     call
 }
 
 /// Waits until a caller has this place in the queue. Returns the row of the call.
 fn is_at(cluster: &Cluster, call: &Call, place: u64) -> Value {
-    eventually(SOON, &format!("the caller is at place {place}"), || {
+    eventually(DEADLINE, &format!("the caller is at place {place}"), || {
         let row = row_of(cluster.api(1).list("/v1/calls")?, call)?;
         (row["position"] == place).then_some(row)
     })
 }
 
 fn all_ready(cluster: &Cluster) {
-    eventually(SOON, "both agents are ready", || {
+    eventually(DEADLINE, "both agents are ready", || {
         let agents = cluster.api(1).list("/v1/agents")?;
         let mut states = agents.iter().map(|agent| &agent["state"]);
         states.all(|state| state == "ready").then_some(())
@@ -448,19 +448,19 @@ fn own_agent_is_for_the_customer(
 ) -> [Call; 2] {
     println!("the customer's own agent is rung for the true number only");
     let call = waits(cluster, &callers.customer, "4008");
-    let offer = second.incoming(0, SOON).expect("a2 is the own agent");
+    let offer = second.incoming(0, DEADLINE).expect("a2 is the own agent");
     call.hang_up();
-    offer.ended(SOON).expect("the caller has left");
+    offer.ended(DEADLINE).expect("the caller has left");
     quiet(cluster);
     all_ready(cluster);
     let call = waits(cluster, &callers.false_customer, "4008");
-    let offer = first.incoming(0, SOON).expect("a1 has the next turn");
+    let offer = first.incoming(0, DEADLINE).expect("a1 has the next turn");
     offer.answer();
     hears(&call, first.tone_hz(), "the caller hears a1");
 
     println!("who is on hold hears the music of the own queue");
     let repair = waits(cluster, &callers.other, "4009");
-    let other = second.incoming(1, SOON).expect("a2 serves that queue");
+    let other = second.incoming(1, DEADLINE).expect("a2 serves that queue");
     other.answer();
     hears(&repair, second.tone_hz(), "the caller hears a2");
     let held = [(&offer, &call, MUSIC_HZ), (&other, &repair, REPAIRS_HZ)];
@@ -500,10 +500,10 @@ fn callers_wait_while_everybody_talks(cluster: &Cluster, callers: &Callers) {
         let words: Vec<&str> = row.split_whitespace().collect();
         words.starts_with(&["repairs", "2"]) && words.get(6) == Some(&"100%")
     };
-    let shown = console.wait(SOON, |text| text.lines().any(is_shown));
+    let shown = console.wait(DEADLINE, |text| text.lines().any(is_shown));
     assert!(shown.is_some(), "{}", console.text());
     console.send("q");
-    assert_eq!(console.ended(SOON), Some(0), "q ends the console");
+    assert_eq!(console.ended(DEADLINE), Some(0), "q ends the console");
 
     waiting.iter().for_each(Call::hang_up);
     for node in 1..=3 {

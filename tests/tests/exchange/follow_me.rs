@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::reaching::{dials, done, phone, talk};
 
-const SOON: Duration = Duration::from_secs(10);
 const SITE: &str = r#"
 [[trunk]]
 name = "carrier"
@@ -71,12 +70,15 @@ impl Office {
     fn call(&self, to: &str) -> [Call; 3] {
         let (at_desk, earlier) = (self.desk.calls().len(), self.carrier.calls().len());
         let call = self.caller.call(self.cluster.service(0), to);
-        let desk = self.desk.incoming(at_desk, SOON).expect("the desk rings");
+        let desk = self
+            .desk
+            .incoming(at_desk, DEADLINE)
+            .expect("the desk rings");
         [
             call,
             desk,
             self.carrier
-                .incoming(earlier, SOON)
+                .incoming(earlier, DEADLINE)
                 .expect("the mobile rings"),
         ]
     }
@@ -85,7 +87,7 @@ impl Office {
 /// A digit counts only once the answer is committed, which is when the prompt starts.
 fn answer_and_await_commit(office: &Office, mobile: &Call) {
     mobile.answer();
-    eventually(SOON, "the answer is committed", || {
+    eventually(DEADLINE, "the answer is committed", || {
         let api = office.cluster.any_api();
         let call = api
             .list("/v1/calls")?
@@ -111,11 +113,11 @@ fn accept(mobile: &Call) {
 }
 
 fn finish([call, desk, mobile]: &[Call; 3]) {
-    desk.ended(SOON).expect("the desk stops ringing");
-    assert!(call.answered(SOON));
+    desk.ended(DEADLINE).expect("the desk stops ringing");
+    assert!(call.answered(DEADLINE));
     talk(call, mobile, [440, 880]);
     call.hang_up();
-    mobile.ended(SOON).expect("a BYE");
+    mobile.ended(DEADLINE).expect("a BYE");
 }
 
 #[test]
@@ -145,7 +147,7 @@ fn desk_and_mobile_ring_together() {
         let calls = office.call(to);
         let [call, desk, mobile] = &calls;
         mobile.answer();
-        assert!(mobile.answered(SOON));
+        assert!(mobile.answered(DEADLINE));
         assert!(desk.ended(Duration::from_millis(500)).is_none(), "{to}");
         assert!(
             call.status_at(183).is_none() && !call.audio().hears(880),
@@ -167,11 +169,11 @@ fn a_colleague_picks_up_a_queue_call() {
     let office = Office::start(1);
     let colleague = phone(&office.cluster, "1005", 880);
     let [call, desk, mobile] = office.call("612");
-    let picked = eventually(SOON, "the call has rung long enough", || {
+    let picked = eventually(DEADLINE, "the call has rung long enough", || {
         let picked = colleague.call(office.cluster.service(0), "*81013");
         picked.answered(Duration::from_secs(2)).then_some(picked)
     });
-    mobile.ended(SOON).expect("the mobile stops ringing");
+    mobile.ended(DEADLINE).expect("the mobile stops ringing");
     finish(&[call, desk, picked]);
 }
 
@@ -188,11 +190,14 @@ fn follow_me_survives_a_node_kill() {
         office
             .cluster
             .kill(office.cluster.holder(office.cluster.service(0)));
-        let desk = office.desk.incoming(2, SOON).expect("the desk rings again");
+        let desk = office
+            .desk
+            .incoming(2, DEADLINE)
+            .expect("the desk rings again");
         if !is_confirming {
             mobile = office
                 .carrier
-                .incoming(1, SOON)
+                .incoming(1, DEADLINE)
                 .expect("the mobile is redialled");
             answer_and_await_commit(&office, &mobile);
         }

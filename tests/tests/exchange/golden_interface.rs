@@ -8,10 +8,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs::{run, strowger, strowgerd};
-
-const SOON: Duration = Duration::from_secs(10);
 
 /// The objects of the interface, field by field.
 const OBJECTS: &[(&str, &str)] = &[
@@ -186,14 +184,14 @@ fn files_objects_and_metrics_are_named_as_promised() {
         talk: None,
     });
     let done = a.call(cluster.service(0), "1002");
-    assert!(done.answered(SOON));
+    assert!(done.answered(DEADLINE));
     done.hang_up();
     let call = a.call(cluster.service(0), "1002");
-    assert!(call.answered(SOON));
+    assert!(call.answered(DEADLINE));
 
     let api = cluster.api(3);
     for (name, fields) in OBJECTS {
-        let row = eventually(SOON, &format!("there is one of {name}"), || {
+        let row = eventually(DEADLINE, &format!("there is one of {name}"), || {
             api.list(&format!("/v1/{name}"))?.first().cloned()
         });
         assert_eq!(
@@ -296,7 +294,7 @@ fn events_resume_from_a_cursor_and_commands_have_an_outcome() {
     );
     assert_eq!(phone.register(cluster.service(0), 60), Some(200));
     let mut seen = Vec::new();
-    eventually(SOON, "the registration is an event", || {
+    eventually(DEADLINE, "the registration is an event", || {
         while let Ok(Some(event)) = events.poll() {
             seen.push(event);
         }
@@ -326,7 +324,7 @@ fn events_resume_from_a_cursor_and_commands_have_an_outcome() {
         .events(&cursor(&seen[0]))
         .expect("the stream opens");
     let mut again = Vec::new();
-    eventually(SOON, "the command has an outcome event", || {
+    eventually(DEADLINE, "the command has an outcome event", || {
         while let Ok(Some(event)) = resumed.poll() {
             again.push(event);
         }

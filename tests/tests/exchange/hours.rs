@@ -12,10 +12,8 @@ use strowger_tests::api::Api;
 use strowger_tests::clock::{Clock, Moment};
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::tone;
-
-const SOON: Duration = Duration::from_secs(15);
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
@@ -35,7 +33,7 @@ fn a_closed_number_says_so_and_hangs_up_until_it_opens_again() {
     });
     let api = cluster.any_api();
     let state = |wanted: &str| {
-        eventually(SOON, "the hours are so", || {
+        eventually(DEADLINE, "the hours are so", || {
             let hours = cluster.command_list(&["hours", "list"]);
             hours.iter().find(|one| one["state"] == wanted).cloned()
         })
@@ -61,18 +59,18 @@ fn a_closed_number_says_so_and_hangs_up_until_it_opens_again() {
 
     let caller = Phone::new(IpAddr::from([127, 0, 0, 84]), "5550002", "", 440);
     let call = caller.call(cluster.service(0), "4008");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     let audio = call.audio();
-    call.wait(SOON, |_| {
+    call.wait(DEADLINE, |_| {
         let heard = audio.heard(Duration::from_millis(300));
         let loudest = heard.iter().map(|sample| sample.unsigned_abs()).max();
         loudest.is_some_and(|loudest| loudest > 1_000) && tone::share(&heard, 8_000, MUSIC_HZ) < 0.3
     })
     .expect("somebody speaks");
-    call.wait(SOON, |view| view.ended.is_some())
+    call.wait(DEADLINE, |view| view.ended.is_some())
         .expect("then the call ends");
     assert!(call.view().ended_by_peer, "{:?}", call.view());
-    let record = eventually(SOON, "the record is there", || {
+    let record = eventually(DEADLINE, "the record is there", || {
         let rows = api.cdrs()?;
         rows.into_iter().find(|row| row["from"] == "5550002")
     });
@@ -84,9 +82,9 @@ fn a_closed_number_says_so_and_hangs_up_until_it_opens_again() {
     assert_eq!(following.0, 0, "{following:?}");
     state("open");
     let call = caller.call(cluster.service(0), "4008");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     let audio = call.audio();
-    call.wait(SOON, |_| audio.hears(MUSIC_HZ))
+    call.wait(DEADLINE, |_| audio.hears(MUSIC_HZ))
         .expect("he waits in the queue");
     call.hang_up();
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -153,13 +151,13 @@ fn day(cluster: &Cluster, date: &str) -> Value {
 /// says the same.
 fn is_refused(cluster: &Cluster, phone: &Phone, at: usize, number: &str) {
     let call = phone.call(cluster.service(at), number);
-    assert!(call.answered(SOON), "{:?}", call.view());
-    let view = call.ended(SOON).expect("the exchange hangs up");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    let view = call.ended(DEADLINE).expect("the exchange hangs up");
     assert!(view.ended_by_peer, "{view:?}");
     let heard = call.audio().heard(Duration::from_secs(3));
     let loud = tone::loud_stretches(&heard, tone::RATE);
     assert!(loud > 0, "somebody says that it is closed");
-    let record = eventually(SOON, "the record is there", || {
+    let record = eventually(DEADLINE, "the record is there", || {
         records(&cluster.any_api(), phone.user()).pop()
     });
     let said = (
@@ -183,8 +181,8 @@ fn records(api: &Api, from: &str) -> Vec<Value> {
 /// The caller waits in the queue and hears music.
 fn waits(cluster: &Cluster, phone: &Phone, at: usize, number: &str) -> strowger_tests::phone::Call {
     let call = phone.call(cluster.service(at), number);
-    assert!(call.answered(SOON), "{:?}", call.view());
-    call.wait(SOON, |_| call.audio().hears(MUSIC_HZ))
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ))
         .expect("he waits in the queue");
     call
 }
@@ -259,7 +257,7 @@ fn hours_open_and_close_on_time_though_the_leader_dies() {
     );
     std::thread::sleep(clock.until(change));
     let begun = Instant::now();
-    eventually(SOON, "the hours have changed", || {
+    eventually(DEADLINE, "the hours have changed", || {
         let office = shown(&cluster, "office")?["state"] == "open";
         (office && shown(&cluster, "early")?["state"] == "closed").then_some(())
     });
@@ -269,7 +267,7 @@ fn hours_open_and_close_on_time_though_the_leader_dies() {
     is_refused(&cluster, &late, 3, "4009");
     stays.audio().forget();
     stays
-        .wait(SOON, |_| stays.audio().hears(MUSIC_HZ))
+        .wait(DEADLINE, |_| stays.audio().hears(MUSIC_HZ))
         .expect("who was in the queue stays there");
     for call in [call, stays] {
         call.hang_up();
@@ -320,7 +318,7 @@ fn holiday_is_kept_by_cluster_that_was_off_until_then() {
         .map(|(name, value)| (name.as_str(), value.as_str()));
     cluster.restart_all_with(&environment);
     let begun = Instant::now();
-    let row = eventually(SOON, "it is a holiday", || {
+    let row = eventually(DEADLINE, "it is a holiday", || {
         shown(&cluster, "office").filter(|row| row["state"] == "closed")
     });
     println!(

@@ -8,12 +8,11 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 use strowger_tests::api::Api;
 use strowger_tests::baresip::{Account, Baresip};
-use strowger_tests::carrier::answer;
 use strowger_tests::cluster::{Cluster, node_number};
+use strowger_tests::phone::carrier::answer;
 use strowger_tests::phone::message::{Message, description};
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
 
-const SOON: Duration = Duration::from_secs(60);
 const T1: Duration = Duration::from_millis(500);
 const ROUNDS: usize = 40;
 const BURST: usize = 25;
@@ -130,7 +129,7 @@ fn dial(nodes: &[Api], first: usize, customer: usize) -> (String, Option<Duratio
     let body = json!({"id": "click", "type": "call_dial", "extension": extension, "to": to,
         "customer_first": customer.is_multiple_of(5)});
     let (mut nodes, mut failed_at) = (nodes.iter().cycle().skip(first), None);
-    let response = eventually(SOON, "a node responds", || {
+    let response = eventually(DEADLINE, "a node responds", || {
         let response = nodes
             .next()?
             .post_with_key("/v1/commands", &to, &body)
@@ -154,7 +153,7 @@ fn start_cluster() -> Cluster {
 }
 
 fn await_acks(cluster: &Cluster, carrier: &Mutex<FarSide>, count: usize) {
-    let acked = within_time(SOON, || {
+    let acked = within_time(DEADLINE, || {
         (carrier.lock().ok()?.acked.len() >= count).then_some(())
     });
     assert!(
@@ -197,7 +196,7 @@ fn a_thousand_retried_dials_ring_once_each() {
         }
         drop(sender);
         let mut dialled = vec![results.recv().expect("a response")];
-        eventually(SOON, "customers ring", || {
+        eventually(DEADLINE, "customers ring", || {
             (carrier.lock().ok()?.calls.len() >= round * BURST + round % 5 * 5).then_some(())
         });
         cluster.kill(victim as u64 + 1);
@@ -216,7 +215,7 @@ fn a_thousand_retried_dials_ring_once_each() {
                 )
                 .expect("a response");
         }
-        eventually(SOON, "no other call exists", || {
+        eventually(DEADLINE, "no other call exists", || {
             survivor.list("/v1/calls").filter(Vec::is_empty)
         });
         cluster.restart(victim as u64 + 1);
@@ -263,9 +262,9 @@ fn baresip(host: u8, port: u16, user: &str, tone_hz: u32, answers: bool) -> Bare
 fn fail_over(cluster: &mut Cluster) {
     let owner =
         |cluster: &Cluster| node_number(&cluster.any_api().list("/v1/calls")?.first()?["node"]);
-    let victim = eventually(SOON, "the call has an owner", || owner(cluster));
+    let victim = eventually(DEADLINE, "the call has an owner", || owner(cluster));
     cluster.kill(victim);
-    eventually(SOON, "the call moves", || {
+    eventually(DEADLINE, "the call moves", || {
         owner(cluster).filter(|node| *node != victim)
     });
     cluster.restart(victim);
@@ -273,7 +272,7 @@ fn fail_over(cluster: &mut Cluster) {
 
 fn hear_each_other(agent: &Baresip, customer: &Baresip) {
     let before = (agent.tenths_of(620), customer.tenths_of(440));
-    eventually(SOON, "audio flows both ways", || {
+    eventually(DEADLINE, "audio flows both ways", || {
         (agent.tenths_of(620) >= before.0 + 10 && customer.tenths_of(440) >= before.1 + 10)
             .then_some(())
     });
@@ -292,7 +291,11 @@ fn baresip_rings_once_across_two_failovers() {
             .any_api()
             .post("/v1/commands", &dial)
             .expect("a response");
-        assert!(customer.wait_for("CALL_INCOMING", SOON), "{}", placed.text);
+        assert!(
+            customer.wait_for("CALL_INCOMING", DEADLINE),
+            "{}",
+            placed.text
+        );
         fail_over(&mut cluster);
         fail_over(&mut cluster);
         if answers {
@@ -309,8 +312,8 @@ fn baresip_rings_once_across_two_failovers() {
             .any_api()
             .post("/v1/commands", &hangup)
             .expect("a response");
-        assert!(customer.wait_for("CALL_CLOSED", SOON));
-        eventually(SOON, "the call ends", || {
+        assert!(customer.wait_for("CALL_CLOSED", DEADLINE));
+        eventually(DEADLINE, "the call ends", || {
             cluster.any_api().list("/v1/calls").filter(Vec::is_empty)
         });
     }

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
+use strowger_tests::poll::DEADLINE;
 use strowger_tests::terminal::Terminal;
 
-use super::company_network::SOON;
 use super::email::{field, post};
 use super::imports::{import, stored};
 
@@ -96,12 +96,12 @@ fn customer_remove_asks_before_it_deletes_open_cases() {
     for (answer, code, left) in [("no\n", 1, "C1 C2"), ("yes\n", 0, "C2")] {
         let mut terminal =
             Terminal::start(cluster.client().args(["customer", "remove", "C1"]), 24, 100);
-        let question = terminal.wait(SOON, |screen| {
+        let question = terminal.wait(DEADLINE, |screen| {
             screen.contains("Broken lamp") && screen.contains("[yes/no]")
         });
         assert!(question.is_some(), "{}", terminal.text());
         terminal.send(answer);
-        assert_eq!(terminal.ended(SOON), Some(code));
+        assert_eq!(terminal.ended(DEADLINE), Some(code));
         assert_eq!(stored(&cluster, "customer list", "id"), left);
     }
     assert!(run(&cluster, "customer remove C2").contains("Broken lamp"));

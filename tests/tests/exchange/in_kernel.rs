@@ -3,16 +3,14 @@
 //! The nodes are in network namespaces. Without the rights for that, each test says that it saw nothing.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use strowger_tests::agent_calls::quantile;
 use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
 use strowger_tests::apart::{Apart, moving, phones, service};
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::talks::Talks;
 
-const SOON: Duration = Duration::from_secs(15);
 const DEVICE_PORT: u16 = 6_060;
 const CALLS: usize = 6;
 /// Packets of all ends in one second.
@@ -37,7 +35,7 @@ fn packets_in_kernel(cluster: &Apart, node: u8) -> Option<f64> {
 
 /// Waits until the kernel of a machine has relayed a second of the talks. Returns that machine.
 fn relaying(cluster: &Apart) -> u8 {
-    eventually(SOON, "a kernel relays the talks", || {
+    eventually(DEADLINE, "a kernel relays the talks", || {
         let relays = |node: &u8| packets_in_kernel(cluster, *node).is_some_and(|all| all > SECOND);
         cluster.running().find(relays)
     })
@@ -58,7 +56,7 @@ fn sound_outlives_all_daemons_for_a_moment_only() {
         cluster.kill_process(node);
     }
     let before: Vec<u64> = talks.ends.iter().map(received).collect();
-    eventually(SOON, "all phones hear nothing", || {
+    eventually(DEADLINE, "all phones hear nothing", || {
         let mut last = talks.ends.iter().map(|end| end.audio().counts().last);
         let is_silent = last.all(|at| at.is_some_and(|at| at.elapsed().as_secs() >= 1));
         is_silent.then_some(())
@@ -87,7 +85,7 @@ fn next_owner_carries_on_behind_the_kernel_of_a_killed_one() {
         for end in &talks.ends {
             // The next owner sends a stream of its own.
             let is_new = |_: &_| end.audio().counts().source_changes > 0;
-            assert!(end.wait(SOON, is_new).is_some(), "{:?}", end.view());
+            assert!(end.wait(DEADLINE, is_new).is_some(), "{:?}", end.view());
         }
         let gaps = talks.gaps();
         println!("the longest pause was {:.0} ms", quantile(&gaps, 1.0));
@@ -110,7 +108,7 @@ fn node_file_keeps_the_sound_out_of_the_kernel() {
     cluster.wait_at_home();
     let talks = talk(service(1));
     for end in &talks.ends {
-        assert!(end.wait(SOON, |_| received(end) >= 50).is_some());
+        assert!(end.wait(DEADLINE, |_| received(end) >= 50).is_some());
     }
     assert_eq!(packets_in_kernel(&cluster, 1), Some(0.0));
     talks.end();

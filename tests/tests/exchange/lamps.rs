@@ -5,14 +5,13 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use strowger_tests::cluster::Cluster;
-use strowger_tests::lamp::{Lamp, Light, attribute, light};
+use strowger_tests::latency;
+use strowger_tests::phone::lamp::{Lamp, Light, attribute, light};
 use strowger_tests::phone::message::Message;
 use strowger_tests::phone::{Login, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::node_kill::outage_limit;
-
-const SOON: Duration = Duration::from_secs(10);
+use super::node_kill::OUTAGE_MAX;
 
 fn local(last: u8) -> IpAddr {
     IpAddr::from([127, 0, 0, last])
@@ -56,12 +55,14 @@ fn a_lamp_follows_a_colleague_through_a_call() {
     let granted = lamp.subscribe("1004", "dialog", 600);
     assert_eq!(granted.status(), Some(200), "{granted:?}");
     assert_eq!(granted.header("Expires"), Some("600"));
-    let first = lamp.shows(Light::Free, SOON).expect("it is told at once");
+    let first = lamp
+        .shows(Light::Free, DEADLINE)
+        .expect("it is told at once");
     let state = first.message.header("Subscription-State");
     assert!(state.is_some_and(|state| state.starts_with("active;expires=")));
     let begun = Instant::now();
     let call = caller.call(server, "1004");
-    let rings = lamp.shows(Light::Rings, SOON).expect("the lamp blinks");
+    let rings = lamp.shows(Light::Rings, DEADLINE).expect("the lamp blinks");
     println!(
         "  it blinks {} ms after the call",
         (rings.at - begun).as_millis()
@@ -69,20 +70,21 @@ fn a_lamp_follows_a_colleague_through_a_call() {
     let body = &rings.message.body;
     assert_eq!(attribute(body, "direction").as_deref(), Some("recipient"));
     assert!(!body.contains("sip:1003"), "nobody sees who calls: {body}");
-    let incoming = called.incoming(0, SOON).expect("it rings");
+    let incoming = called.incoming(0, DEADLINE).expect("it rings");
     incoming.answer();
-    assert!(call.answered(SOON));
-    let talks = lamp.shows(Light::Talks, SOON).expect("the lamp is lit");
+    assert!(call.answered(DEADLINE));
+    let talks = lamp.shows(Light::Talks, DEADLINE).expect("the lamp is lit");
     assert!(
         !talks.message.body.contains("sip:1003"),
         "with whom is private"
     );
     call.hang_up();
-    lamp.shows(Light::Free, SOON).expect("the lamp goes out");
+    lamp.shows(Light::Free, DEADLINE)
+        .expect("the lamp goes out");
 
     println!("the key with the lamp picks the next call up");
     let call = caller.call(server, "1004");
-    let rings = lamp.shows(Light::Rings, SOON).expect("the lamp blinks");
+    let rings = lamp.shows(Light::Rings, DEADLINE).expect("the lamp blinks");
     let named = |name| attribute(&rings.message.body, name).expect("the document names the call");
     let dialog = format!(
         "{};to-tag={};from-tag={}",
@@ -92,26 +94,27 @@ fn a_lamp_follows_a_colleague_through_a_call() {
     );
     let picker = phone(&cluster, "1005", server);
     // It is refused until the call has rung for a second.
-    let taken = eventually(SOON, "the call is picked up", || {
+    let taken = eventually(DEADLINE, "the call is picked up", || {
         let taken = picker.call_for(server, "1004", &dialog);
-        taken.answered(SOON).then_some(taken)
+        taken.answered(DEADLINE).then_some(taken)
     });
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
-    taken.ended(SOON).expect("it is told");
-    lamp.shows(Light::Free, SOON).expect("the lamp goes out");
+    taken.ended(DEADLINE).expect("it is told");
+    lamp.shows(Light::Free, DEADLINE)
+        .expect("the lamp goes out");
 
     println!("renewed, and ended by the phone");
-    let before = lamp.reports.len();
+    let before = lamp.reports().len();
     assert_eq!(lamp.renew(600).status(), Some(200));
-    lamp.wait(before, SOON, |_| true)
+    lamp.wait(before, DEADLINE, |_| true)
         .expect("each renewal is followed by a report");
     assert_eq!(lamp.renew(0).status(), Some(200));
     let is_last = |report: &Message| {
         let state = report.header("Subscription-State");
         state.is_some_and(|state| state.starts_with("terminated"))
     };
-    lamp.wait(before, SOON, is_last)
+    lamp.wait(before, DEADLINE, is_last)
         .expect("the phone is told that it is over");
     assert_eq!(lamp.renew(600).status(), Some(481));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -124,13 +127,14 @@ fn lamps_show_offers_of_queues_and_forget_lost_phones() {
     let _agent = phone(&cluster, "1001", server);
     let mut lamp = lamp(&cluster, "1005", server);
     assert_eq!(lamp.subscribe("1001", "dialog", 600).status(), Some(200));
-    lamp.shows(Light::Free, SOON).expect("it is told at once");
+    lamp.shows(Light::Free, DEADLINE)
+        .expect("it is told at once");
     let (code, _, error) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{error}");
     let customer = Phone::new(local(83), "5550001", "", 440);
     let call = customer.call(server, "4008");
-    assert!(call.answered(SOON));
-    lamp.shows(Light::Rings, SOON).expect("the offer shows");
+    assert!(call.answered(DEADLINE));
+    lamp.shows(Light::Rings, DEADLINE).expect("the offer shows");
     // Other programs show colleagues in a list.
     for (extension, basic) in [("1001", "open"), ("1002", "closed")] {
         let mut list = self::lamp(&cluster, "1006", server);
@@ -139,13 +143,14 @@ fn lamps_show_offers_of_queues_and_forget_lost_phones() {
             Some(200)
         );
         let basic = format!("<basic>{basic}</basic>");
-        let told = list.wait(0, SOON, |report| report.body.contains(&basic));
-        assert!(told.is_some(), "{extension}: {:?}", list.reports);
+        let told = list.wait(0, DEADLINE, |report| report.body.contains(&basic));
+        assert!(told.is_some(), "{extension}: {:?}", list.reports());
     }
     // The phone has restarted, and knows nothing of its subscription.
-    lamp.answers = 481;
+    lamp.answer_with(481);
     call.hang_up();
-    lamp.shows(Light::Free, SOON).expect("it is told once more");
+    lamp.shows(Light::Free, DEADLINE)
+        .expect("it is told once more");
     let gone = lamp.wait(usize::MAX, Duration::from_secs(1), |_| true);
     assert!(gone.is_none());
     assert_eq!(lamp.renew(600).status(), Some(481));
@@ -156,7 +161,6 @@ fn lamps_show_offers_of_queues_and_forget_lost_phones() {
 #[ignore = "make test-long PART=failover"]
 fn lamps_are_right_soon_after_a_node_dies() {
     let mut cluster = Cluster::start("basic.toml");
-    let limit = 2 * outage_limit();
     let leader = cluster.leader();
     let sip = cluster.sip().to_vec();
     let at = |cluster: &Cluster, is_leaders: bool| {
@@ -170,25 +174,26 @@ fn lamps_are_right_soon_after_a_node_dies() {
     let mut lamp = lamp(&cluster, "1005", dying);
     assert_eq!(lamp.subscribe("1004", "dialog", 600).status(), Some(200));
     let call = caller.call(safe, "1004");
-    called.incoming(0, SOON).expect("it rings").answer();
-    assert!(call.answered(SOON));
-    lamp.shows(Light::Talks, SOON).expect("the lamp is lit");
+    called.incoming(0, DEADLINE).expect("it rings").answer();
+    assert!(call.answered(DEADLINE));
+    lamp.shows(Light::Talks, DEADLINE).expect("the lamp is lit");
 
-    let (before, killed_at) = (lamp.reports.len(), cluster.kill(leader));
-    let told = lamp.wait(before, SOON, |_| true);
+    let (before, killed_at) = (lamp.reports().len(), cluster.kill(leader));
+    let told = lamp.wait(before, DEADLINE, |_| true);
     let told = told.expect("the next holder of the address goes on");
     assert_eq!(light(&told.message), Light::Talks);
     let outage = told.at.saturating_duration_since(killed_at);
-    println!("right {} ms after the node died", outage.as_millis());
-    assert!(outage <= limit, "{outage:?}, allowed {limit:?}");
+    latency::record("the lamp is right again", outage, 2 * OUTAGE_MAX);
     call.hang_up();
-    lamp.shows(Light::Free, SOON).expect("the lamp goes out");
+    lamp.shows(Light::Free, DEADLINE)
+        .expect("the lamp goes out");
 
     // The phone renews with the same dialog, and the lamp works on.
     assert_eq!(lamp.renew(600).status(), Some(200));
     let call = caller.call(safe, "1004");
-    lamp.shows(Light::Rings, SOON).expect("it blinks again");
+    lamp.shows(Light::Rings, DEADLINE).expect("it blinks again");
     call.hang_up();
-    lamp.shows(Light::Free, SOON).expect("it goes out again");
+    lamp.shows(Light::Free, DEADLINE)
+        .expect("it goes out again");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

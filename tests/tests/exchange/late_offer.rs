@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use strowger_tests::cluster::{Cluster, GREETING_HZ, MUSIC_HZ};
 use strowger_tests::phone::{Phone, Policy};
-
-const SOON: Duration = Duration::from_secs(15);
+use strowger_tests::poll::DEADLINE;
 
 #[test]
 fn call_without_sdp_offer_outlives_its_node() {
@@ -28,11 +27,11 @@ fn call_without_sdp_offer_outlives_its_node() {
     let caller = phone(88, "1001", 440);
     caller.offer_late();
     let talk = caller.call(dying, "1002");
-    assert!(talk.answered(SOON), "{:?}", talk.view());
-    let other = called.incoming(0, SOON).expect("it was answered there");
+    assert!(talk.answered(DEADLINE), "{:?}", talk.view());
+    let other = called.incoming(0, DEADLINE).expect("it was answered there");
     let hear = |what: &str| {
         for (end, hz) in [(&talk, 620), (&other, 440)] {
-            end.wait(SOON, |_| end.audio().hears(hz))
+            end.wait(DEADLINE, |_| end.audio().hears(hz))
                 .unwrap_or_else(|| panic!("{hz} Hz is heard {what}: {:?}", end.view()));
         }
     };
@@ -41,10 +40,10 @@ fn call_without_sdp_offer_outlives_its_node() {
     let waiting = phone(89, "1003", 500);
     waiting.offer_late();
     let wait = waiting.call(dying, "4008");
-    assert!(wait.answered(SOON), "{:?}", wait.view());
-    wait.wait(SOON, |_| wait.audio().hears(GREETING_HZ))
+    assert!(wait.answered(DEADLINE), "{:?}", wait.view());
+    wait.wait(DEADLINE, |_| wait.audio().hears(GREETING_HZ))
         .expect("he is greeted");
-    wait.wait(SOON, |_| wait.audio().hears(MUSIC_HZ))
+    wait.wait(DEADLINE, |_| wait.audio().hears(MUSIC_HZ))
         .expect("then there is music");
 
     // If the next owner had to answer again, another ACK would tell it the caller's SDP. Without one,
@@ -57,9 +56,9 @@ fn call_without_sdp_offer_outlives_its_node() {
     println!("node {victim} is killed");
     cluster.kill(victim);
     hear("after the death of its node");
-    wait.wait(SOON, |_| wait.audio().hears(MUSIC_HZ))
+    wait.wait(DEADLINE, |_| wait.audio().hears(MUSIC_HZ))
         .expect("the music goes on");
     talk.hang_up();
-    other.ended(SOON).expect("it is told");
+    other.ended(DEADLINE).expect("it is told");
     wait.hang_up();
 }

@@ -1,14 +1,11 @@
 //! The clock of a node leaps ahead by an hour while it leads.
 
 use std::net::IpAddr;
-use std::time::Duration;
 
 use strowger_tests::clock::{Clock, Moment};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
-
-const SOON: Duration = Duration::from_secs(15);
+use strowger_tests::poll::{DEADLINE, eventually};
 
 /// In the data a leap of the clock shows as a difference of at least half an hour.
 const HALF_HOUR_S: u64 = 1_800;
@@ -28,14 +25,14 @@ fn a_leader_whose_clock_leaps_hands_over_and_nothing_expires() {
     assert_eq!(called.register(cluster.service(1), 120), Some(200));
     let caller = Phone::new(at(86), "1001", &cluster.password("1001"), 440);
     let talk = caller.call(cluster.service(0), "1002");
-    let ring = called.incoming(0, SOON).expect("it rings");
+    let ring = called.incoming(0, DEADLINE).expect("it rings");
     ring.answer();
-    assert!(talk.answered(SOON), "{:?}", talk.view());
+    assert!(talk.answered(DEADLINE), "{:?}", talk.view());
 
     let leader = cluster.leader();
     println!("the clock of node {leader}, which leads, leaps ahead by an hour");
     clock.leap(cluster.pid(leader), 1);
-    let heir = eventually(SOON, "another node leads", || {
+    let heir = eventually(DEADLINE, "another node leads", || {
         let heir = cluster.leader();
         (heir != leader).then_some(heir)
     });
@@ -51,17 +48,17 @@ fn a_leader_whose_clock_leaps_hands_over_and_nothing_expires() {
     );
     assert!(talk.view().ended.is_none(), "{:?}", talk.view());
     talk.hang_up();
-    ring.ended(SOON).expect("it is told");
-    let record = eventually(SOON, "the record is there", || api.cdrs()?.pop());
+    ring.ended(DEADLINE).expect("it is told");
+    let record = eventually(DEADLINE, "the record is there", || api.cdrs()?.pop());
     let ended = record["ended_at"].as_str().expect("a moment");
     let late = Moment::real().plus(HALF_HOUR_S).text();
     assert!(ended < late.as_str(), "{record}");
 
     let again = caller.call(cluster.service(0), "1002");
-    let ring = called.incoming(1, SOON);
+    let ring = called.incoming(1, DEADLINE);
     let ring = ring.unwrap_or_else(|| panic!("it rings again: {:?}", again.view()));
     ring.answer();
-    assert!(again.answered(SOON), "{:?}", again.view());
+    assert!(again.answered(DEADLINE), "{:?}", again.view());
     again.hang_up();
-    ring.ended(SOON).expect("it is told");
+    ring.ended(DEADLINE).expect("it is told");
 }

@@ -8,11 +8,11 @@ use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs::ip;
 
 use crate::agent_page::{await_state, hear_each_other, start_softphone};
-use crate::apart::{SOON, answers, hears, phone, site};
+use crate::apart::{answers, hears, phone, site};
 use crate::strict::one_record;
 
 const DETECTION_MAX: Duration = Duration::from_secs(5);
@@ -54,9 +54,9 @@ fn browser_call(owner: u8) -> Option<(Apart, Browser, Baresip)> {
         cluster.api(1).base(),
         token.trim()
     ));
-    page.shows(SOON, "Signed out");
+    page.shows(DEADLINE, "Signed out");
     start_softphone(&mut page);
-    page.shows_in(SOON, "#phone-state", "ready");
+    page.shows_in(DEADLINE, "#phone-state", "ready");
     page.run("window.mayMove = true");
     page.shortcut("i");
     await_state(&mut page, "Ready");
@@ -71,7 +71,7 @@ fn browser_call(owner: u8) -> Option<(Apart, Browser, Baresip)> {
         answers: false,
     });
     caller.dial(&format!("sip:4008@{}", service(owner).ip()));
-    page.shows_in(SOON, "#phone-state", "ringing");
+    page.shows_in(DEADLINE, "#phone-state", "ringing");
     page.click("#do-answer");
     hear_each_other(&mut page, &caller);
     Some((cluster, page, caller))
@@ -85,20 +85,20 @@ fn is_at_first_node(page: &mut Browser, protocol: &str) -> bool {
 
 /// The call has audio again, the caller's BYE reaches the softphone, and the next call rings there.
 fn assert_call_continues(cluster: &Apart, page: &mut Browser, caller: &mut Baresip) {
-    eventually(SOON, "the event stream moves", || {
+    eventually(DEADLINE, "the event stream moves", || {
         (!is_at_first_node(page, "strowger")).then_some(())
     });
-    page.shows_in(SOON, "#phone-state", "on call");
+    page.shows_in(DEADLINE, "#phone-state", "on call");
     hear_each_other(page, caller);
     await_state(page, "On call");
     hear_each_other(page, caller);
     caller.hang_up();
-    page.shows_in(SOON, "#phone-state", "ready");
-    eventually(SOON, "one CDR", || {
+    page.shows_in(DEADLINE, "#phone-state", "ready");
+    eventually(DEADLINE, "one CDR", || {
         cluster.api(2).cdrs().filter(|rows| rows.len() == 1)
     });
     caller.dial(&format!("sip:4008@{}", service(2).ip()));
-    page.shows_in(SOON, "#phone-state", "ringing");
+    page.shows_in(DEADLINE, "#phone-state", "ringing");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -136,7 +136,7 @@ fn softphone_ignores_a_stall_but_leaves_an_isolated_node() {
     hear_each_other(&mut page, &caller);
     assert!(is_at_first_node(&mut page, "sip"));
     cluster.isolate(1);
-    eventually(SOON, "the softphone moves", || {
+    eventually(DEADLINE, "the softphone moves", || {
         (!is_at_first_node(&mut page, "sip")).then_some(())
     });
     assert_call_continues(&cluster, &mut page, &mut caller);
@@ -155,7 +155,7 @@ fn tls_call(owner: u8) -> Option<(Apart, Baresip, Phone, Call)> {
         tone_hz: AGENT_HZ,
         answers: true,
     });
-    assert!(agent.registers(SOON), "{}", agent.log());
+    assert!(agent.registers(DEADLINE), "{}", agent.log());
     run(&cluster, &["agent", "sign-in", "a1"]);
     let caller = Phone::new(phones(), "5550100", "", 440);
     let call = caller.call(service(owner), "4008");
@@ -216,7 +216,7 @@ fn caller_of_an_agent_lost_with_another_node_is_requeued() {
     drop(agent);
     hears(&call, MUSIC_HZ, "on hold");
     let offer = colleague
-        .incoming(0, 2 * SOON)
+        .incoming(0, DEADLINE)
         .expect("the caller is requeued");
     hears(&offer, 440, "the colleague hears the caller");
     offer.hang_up();

@@ -8,16 +8,14 @@ mod sso;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 use ureq::http::{Request, Response};
 
-const SOON: Duration = Duration::from_secs(30);
 const PASSWORD: &str = "violet 电车 ladder";
 
 /// An HTTP client with a cookie jar, which it uses for every node as if they shared a DNS name.
@@ -48,7 +46,7 @@ impl Visitor {
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
-        let agent = config.timeout_global(Some(SOON)).build().new_agent();
+        let agent = config.timeout_global(Some(DEADLINE)).build().new_agent();
         let response = match body {
             "" => agent.run(request.body(()).expect("a request")),
             _ => agent.run(request.body(body).expect("a request")),
@@ -103,9 +101,14 @@ impl Visitor {
     }
 
     fn becomes(&mut self, base: &str, name: Option<&str>) {
-        eventually(SOON, &format!("the session at {base} is {name:?}"), || {
-            (self.call(base, "GET /v1/session", Value::Null)["name"].as_str() == name).then_some(())
-        });
+        eventually(
+            DEADLINE,
+            &format!("the session at {base} is {name:?}"),
+            || {
+                (self.call(base, "GET /v1/session", Value::Null)["name"].as_str() == name)
+                    .then_some(())
+            },
+        );
     }
 }
 
@@ -128,7 +131,7 @@ fn nodes(cluster: &Cluster) -> [String; 3] {
 }
 
 fn agent_becomes(cluster: &Cluster, agent: &str, state: &str) {
-    eventually(SOON, &format!("{agent} is {state}"), || {
+    eventually(DEADLINE, &format!("{agent} is {state}"), || {
         (cluster
             .any_api()
             .get(&format!("/v1/agents/{agent}"))
@@ -196,7 +199,7 @@ fn sessions_survive_a_node_failure_until_revoked() {
 
     cluster.kill(1);
     let sign_in = json!({"id": "x", "type": "agent_sign_in", "agent": "a1"});
-    eventually(SOON, "the session works on a survivor", || {
+    eventually(DEADLINE, "the session works on a survivor", || {
         (agent.outcome(&two, "POST /v1/commands", sign_in.clone()) == "ok").then_some(())
     });
     assert_eq!(
@@ -209,7 +212,7 @@ fn sessions_survive_a_node_failure_until_revoked() {
     let api = cluster.api(3).with_token(&sue.0["strowger_session"]);
     let mut events = api.events("").expect("the stream opens");
     cli(&cluster, "user remove sue");
-    eventually(SOON, "the stream closes", || events.poll().err());
+    eventually(DEADLINE, "the stream closes", || events.poll().err());
     sue.becomes(&three, None);
 }
 
@@ -299,16 +302,16 @@ fn hot_desking_signs_in_on_any_phone_without_recording_the_pin() {
     assert_eq!(desk.register(server, 120), Some(200));
 
     let call = desk.call(server, "*1142");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    call.wait(SOON, |_| call.audio().counts().received > 0)
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    call.wait(DEADLINE, |_| call.audio().counts().received > 0)
         .expect("the prompt plays");
     call.audio().dial(&format!("12#{PIN}#"));
-    call.ended(SOON).expect("the confirmation ends");
+    call.ended(DEADLINE).expect("the confirmation ends");
     agent_becomes(&cluster, "a1", "ready");
 
     let caller = Phone::new(address, "5550001", "", 440);
     let waiting = caller.call(server, "4008");
-    desk.incoming(1, SOON)
+    desk.incoming(1, DEADLINE)
         .expect("the queue rings the hot desk");
     waiting.hang_up();
     agent_becomes(&cluster, "a1", "ready");

@@ -8,10 +8,9 @@ use strowger_tests::apart::machine::Disk;
 use strowger_tests::daemon::{Daemon, node_file, verb};
 use strowger_tests::network::Network;
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
-const SOON: Duration = Duration::from_secs(45);
 const SITE: &str = r#"
 cluster = { service_addresses = ["127.0.0.1"] }
 tenant = { name = "t", domain = "t.invalid", country = "49" }
@@ -25,7 +24,7 @@ number = [
 "#;
 
 fn leave_voicemail(call: &Call) {
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.audio().dial("#");
     std::thread::sleep(Duration::from_secs(4));
     call.hang_up();
@@ -55,7 +54,7 @@ fn audio_is_stored_until_critical_and_then_shown_as_lost() {
     assert_eq!(code, 0, "{err}");
     let fill = |free_mb: u64, code: &str| {
         disk.fill_but(free_mb);
-        eventually(SOON, code, || {
+        eventually(DEADLINE, code, || {
             api.list("/v1/alarms")?
                 .into_iter()
                 .find(|alarm| alarm["code"] == code)
@@ -63,11 +62,11 @@ fn audio_is_stored_until_critical_and_then_shown_as_lost() {
     };
     let server = SocketAddr::from(([127, 0, 0, 1], 5060));
     let caller = Phone::new([127, 0, 0, 82].into(), "5550001", "", 440);
-    eventually(SOON, "the address is served", || caller.options(server));
+    eventually(DEADLINE, "the address is served", || caller.options(server));
 
     fill(80, "SW0122");
     leave_voicemail(&caller.call(server, "4000"));
-    eventually(SOON, "two seconds of voicemail can be exported", || {
+    eventually(DEADLINE, "two seconds of voicemail can be exported", || {
         let message = api.list("/v1/mailboxes/1001")?.pop()?;
         let audio = api.download(&format!("/v1/messages/{}/sound", message["id"].as_str()?));
         audio.ok().filter(|wav| wav.len() > 32_000)
@@ -75,15 +74,15 @@ fn audio_is_stored_until_critical_and_then_shown_as_lost() {
 
     let device = Phone::at(([127, 0, 0, 60], 5080).into(), "1001", "", 700);
     let call = caller.call(server, "4001");
-    let ringing = device.incoming(0, SOON).expect("it rings");
+    let ringing = device.incoming(0, DEADLINE).expect("it rings");
     disk.clear();
     fill(30, "SW0126");
     ringing.answer();
-    call.wait(SOON, |_| call.audio().hears(700))
+    call.wait(DEADLINE, |_| call.audio().hears(700))
         .expect("they talk");
     std::thread::sleep(Duration::from_secs(2));
     call.hang_up();
-    eventually(SOON, "the recording is shown as lost", || {
+    eventually(DEADLINE, "the recording is shown as lost", || {
         api.list("/v1/recordings")?
             .pop()
             .filter(|recording| recording["lost"] == true)
@@ -111,11 +110,12 @@ fn audio_is_stored_until_critical_and_then_shown_as_lost() {
     assert!(route.contains("SW0126"), "{route}");
 
     let psap = Phone::at(([127, 0, 0, 50], 5070).into(), "+4930555001", "", 620);
-    let refused = psap.call(server, "4000").ended(SOON);
+    let refused = psap.call(server, "4000").ended(DEADLINE);
     assert_eq!(refused.and_then(|view| view.status), Some(503));
     let emergency = device.call(server, "112");
-    psap.incoming(1, SOON).expect("an emergency call goes out");
+    psap.incoming(1, DEADLINE)
+        .expect("an emergency call goes out");
     emergency.hang_up();
     psap.call(server, "4000");
-    device.incoming(2, SOON).expect("the callback rings");
+    device.incoming(2, DEADLINE).expect("the callback rings");
 }

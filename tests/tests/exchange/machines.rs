@@ -13,10 +13,9 @@ use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::behind::Behind;
 use strowger_tests::machines::{Lan, Machine, address};
 use strowger_tests::manual::{blocks, page};
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::programs;
 
-const SOON: Duration = Duration::from_secs(30);
 /// From the package to calls both ways.
 const READY_MAX: Duration = Duration::from_secs(600);
 /// The names of all machines of the exchange, and their addresses on the page.
@@ -63,7 +62,7 @@ impl Operator {
     fn sees_all_well(&self, nodes: usize) {
         let all = format!("{nodes} of {nodes}");
         let mut last = String::new();
-        let well = within_time(SOON, || {
+        let well = within_time(DEADLINE, || {
             let (code, out, err) = self.machines[0].run("strowger doctor");
             let is_well = code == 0 && out.contains(&all);
             last = out + &err;
@@ -193,7 +192,11 @@ impl Desk {
         };
         let place = Behind::bridge(address(last)).expect("the network is there");
         let mut phone = place.enter(|| Baresip::start(&account));
-        assert!(phone.registers(SOON), "{user} registers: {}", phone.log());
+        assert!(
+            phone.registers(DEADLINE),
+            "{user} registers: {}",
+            phone.log()
+        );
         Self {
             phone,
             tone_hz,
@@ -208,7 +211,7 @@ impl Desk {
             (here, other.phone.tenths_of(self.tone_hz))
         };
         let before = heard();
-        eventually(SOON, "both ends hear each other", || {
+        eventually(DEADLINE, "both ends hear each other", || {
             let now = heard();
             (now.0 >= before.0 + 5 && now.1 >= before.1 + 5).then_some(())
         });
@@ -264,10 +267,14 @@ fn call(operator: &Operator, site: &str, passwords: &str) -> (Desk, Desk) {
     machine.write("/srv/telco.secret", CARRIER.1);
     operator.types(machine, "strowger site apply site.toml");
     let mut customer = Desk::new(53, CARRIER.0, ("4930123450", CARRIER.1));
-    eventually(SOON, "the exchange is registered at the carrier", || {
-        let (_, trunks, _) = machine.run("strowger trunk list --output json");
-        trunks.contains("\"up\"").then_some(())
-    });
+    eventually(
+        DEADLINE,
+        "the exchange is registered at the carrier",
+        || {
+            let (_, trunks, _) = machine.run("strowger trunk list --output json");
+            trunks.contains("\"up\"").then_some(())
+        },
+    );
     customer.phone.dial("+4930555010");
     customer.talks_with(&first);
     customer.phone.hang_up();
@@ -306,7 +313,7 @@ fn mishaps(operator: &Operator, (mut caller, customer): (Desk, Desk)) {
     operator.types(machine, "systemctl daemon-reload");
     operator.types(machine, "systemctl restart strowgerd");
     operator.types(machine, &format!("{kill}=STOP strowgerd"));
-    eventually(SOON, "a daemon that hangs is started again", || {
+    eventually(DEADLINE, "a daemon that hangs is started again", || {
         (unit(machine, "NRestarts") == "1").then_some(())
     });
     operator.sees_all_well(3);

@@ -8,15 +8,14 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
 use strowger_tests::cluster::Cluster;
-use strowger_tests::lamp::Lamp;
+use strowger_tests::phone::lamp::Lamp;
 use strowger_tests::phone::message::Message;
 use strowger_tests::phone::{Login, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::damage::overwrite;
 use crate::recording::stored;
 
-const SOON: Duration = Duration::from_secs(15);
 /// Shorter than the exchange waits before it says that a message may be lost.
 const SAVED: Duration = Duration::from_secs(8);
 /// The voice of the caller.
@@ -36,7 +35,11 @@ public = true
 /// Waits until the lamp for messages shows this.
 fn shows(lamp: &mut Lamp, wanted: &str) {
     let says = |report: &Message| report.body.contains(wanted);
-    assert!(lamp.wait(0, SOON, says).is_some(), "{:?}", lamp.reports);
+    assert!(
+        lamp.wait(0, DEADLINE, says).is_some(),
+        "{:?}",
+        lamp.reports()
+    );
 }
 
 /// Serves an SMTP session, and passes on the lines of each message.
@@ -107,12 +110,12 @@ fn unreadable_audio_is_not_emailed_as_silence() {
     });
     let caller = Phone::new(IpAddr::from([127, 0, 0, 82]), "5550001", "", VOICE_HZ);
     let call = caller.call(cluster.service(0), "4000");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.audio().dial("#");
     // The length of the message.
     std::thread::sleep(Duration::from_secs(5));
     call.hang_up();
-    let replicas = eventually(SOON, "the message is replicated", || {
+    let replicas = eventually(DEADLINE, "the message is replicated", || {
         let messages = cluster.command_list(&["mailbox", "show", "1004"]);
         let id = messages.first()?["id"].as_str()?;
         let files: Vec<_> = (1..=3)
@@ -125,14 +128,14 @@ fn unreadable_audio_is_not_emailed_as_silence() {
 
     // The audio is read only after the server's greeting.
     let letters = serve(listener.expect("it is bound"));
-    eventually(2 * SOON, "the job reports the audio", || {
+    eventually(DEADLINE, "the job reports the audio", || {
         let jobs = cluster.any_api().list("/v1/jobs")?;
         jobs.into_iter()
             .find(|job| job["error"].to_string().contains("unreadable"))
     });
     assert!(letters.try_recv().is_err());
     invert();
-    letters.recv_timeout(6 * SOON).expect("a retry delivers it");
+    letters.recv_timeout(DEADLINE).expect("a retry delivers it");
 }
 
 #[test]
@@ -154,7 +157,7 @@ fn a_saved_message_is_heard_though_a_node_dies() {
 
     let caller = Phone::new(local(82), "5550001", "", VOICE_HZ);
     let call = caller.call(server, "4000");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     // Behind the greeting the caller speaks for a while.
     call.audio().dial("#");
     std::thread::sleep(Duration::from_millis(3_500));
@@ -170,14 +173,14 @@ fn a_saved_message_is_heard_though_a_node_dies() {
     cluster.kill(leader);
 
     let messages = owner.call(server, "*97");
-    assert!(messages.answered(SOON), "{:?}", messages.view());
+    assert!(messages.answered(DEADLINE), "{:?}", messages.view());
     // Behind the count, and behind the number of the caller.
     messages.audio().dial("11");
-    let heard = messages.wait(SOON, |_| messages.audio().hears(VOICE_HZ));
+    let heard = messages.wait(DEADLINE, |_| messages.audio().hears(VOICE_HZ));
     assert!(heard.is_some(), "{:?}", messages.audio().counts());
     messages.hang_up();
     let letters = letters.expect("there is a mail server");
-    let letter = letters.recv_timeout(2 * SOON).expect("it comes by e-mail");
+    let letter = letters.recv_timeout(DEADLINE).expect("it comes by e-mail");
     for wanted in ["To: anna@example.com", "Content-Type: audio/wav"] {
         assert!(letter.iter().any(|line| line == wanted), "{wanted}");
     }
@@ -198,12 +201,12 @@ fn a_shared_box_drops_silence_keeps_a_message_and_takes_a_new_pin() {
     let phone = |user: &str, hz| Phone::new(local, user, &cluster.password(user), hz);
     let dial = |phone: &Phone, number: &str, digits: &str| {
         let call = phone.call(server, number);
-        assert!(call.answered(SOON), "{:?}", call.view());
+        assert!(call.answered(DEADLINE), "{:?}", call.view());
         call.audio().dial(digits);
         call
     };
     let eventually = |path: &str, field: &str, value: serde_json::Value, count: usize| {
-        let deadline = std::time::Instant::now() + 2 * SOON;
+        let deadline = std::time::Instant::now() + DEADLINE;
         loop {
             let rows = cluster.api(1).list(path).unwrap_or_default();
             if rows.iter().filter(|row| row[field] == value).count() == count {
@@ -229,7 +232,7 @@ fn a_shared_box_drops_silence_keeps_a_message_and_takes_a_new_pin() {
     hangs_up.hang_up();
     confirms.audio().dial("#");
     assert!(
-        no_rtp.ended(2 * SOON).is_some(),
+        no_rtp.ended(DEADLINE).is_some(),
         "the silence timeout ends the call"
     );
     shows(&mut lamp, "Voice-Message: 1/0");
@@ -251,7 +254,7 @@ fn a_shared_box_drops_silence_keeps_a_message_and_takes_a_new_pin() {
     let remote = dial(&mute, "*971004", &format!("{PIN}#"));
     assert!(
         remote
-            .wait(2 * SOON, |_| remote.audio().hears(VOICE_HZ))
+            .wait(DEADLINE, |_| remote.audio().hears(VOICE_HZ))
             .is_some()
     );
     shows(&mut lamp, "Voice-Message: 0/1");
@@ -262,6 +265,6 @@ fn a_shared_box_drops_silence_keeps_a_message_and_takes_a_new_pin() {
     let operator = phone("1003", 700);
     assert_eq!(operator.register(server, 600), Some(200));
     let _call = dial(&caller, "*1004", "0");
-    assert!(operator.incoming(0, SOON).is_some());
+    assert!(operator.incoming(0, DEADLINE).is_some());
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

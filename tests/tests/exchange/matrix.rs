@@ -18,9 +18,9 @@ use strowger_tests::apart::site::{Takeover, passwords, secret};
 use strowger_tests::apart::{Apart, moving, phones, service};
 use strowger_tests::cluster::{GREETING_HZ, MUSIC_HZ, node_number};
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::apart::{SOON, hears};
+use super::apart::hears;
 
 /// For states that wait for the pause of a callback, or for a phone that is gone.
 const LATE: Duration = Duration::from_secs(45);
@@ -104,7 +104,7 @@ const ROWS: [Row; 18] = [
         begin: |scene| scene.is_called_back("1018", "4005", ("a5", "1019"), |[caller, _]| caller),
         meanwhile: nothing,
         after: |_, begun| {
-            begun.calls[0].ended(SOON).expect("the attempt is over");
+            begun.calls[0].ended(DEADLINE).expect("the attempt is over");
             let again = rings_now(&begun.phones[0]);
             again.answer();
             let offer = rings_now(&begun.phones[1]);
@@ -121,7 +121,7 @@ const ROWS: [Row; 18] = [
         begin: |scene| scene.is_called_back("1020", "4006", ("a6", "1021"), |[_, agent]| agent),
         meanwhile: nothing,
         after: |_, begun| {
-            begun.calls[0].ended(SOON).expect("the ringing is over");
+            begun.calls[0].ended(DEADLINE).expect("the ringing is over");
             let again = rings_now(&begun.phones[1]);
             again.answer();
             let dialled = rings_now(&begun.phones[0]);
@@ -139,7 +139,9 @@ const ROWS: [Row; 18] = [
         begin: |scene| {
             let begun = scene.dials("1001", "1002");
             let rings = |view: &strowger_tests::phone::View| view.phase == Phase::Ringing;
-            begun.calls[0].wait(SOON, rings).expect("he hears it ring");
+            begun.calls[0]
+                .wait(DEADLINE, rings)
+                .expect("he hears it ring");
             begun
         },
         meanwhile: nothing,
@@ -163,7 +165,11 @@ const ROWS: [Row; 18] = [
             let again = rings_again(&begun.phones[1]);
             hears(&begun.calls[0], OTHER_HZ, "early media after");
             again.answer();
-            assert!(begun.calls[0].answered(SOON), "{:?}", begun.calls[0].view());
+            assert!(
+                begun.calls[0].answered(DEADLINE),
+                "{:?}",
+                begun.calls[0].view()
+            );
             Some([begun.calls[0].clone(), again])
         },
         records: &["answered"],
@@ -195,7 +201,7 @@ const ROWS: [Row; 18] = [
         after: |scene, begun| {
             hears(&begun.calls[0], MUSIC_HZ, "music after");
             scene.signs_in("a2");
-            let offer = begun.phones[1].incoming(0, SOON).expect("his turn");
+            let offer = begun.phones[1].incoming(0, DEADLINE).expect("his turn");
             offer.answer();
             Some([begun.calls[0].clone(), offer])
         },
@@ -219,7 +225,9 @@ const ROWS: [Row; 18] = [
         begin: |scene| {
             scene.signs_in("a3");
             let mut begun = scene.joins("5550003", "4003", "1007");
-            let offer = begun.phones[1].incoming(0, SOON).expect("it is offered");
+            let offer = begun.phones[1]
+                .incoming(0, DEADLINE)
+                .expect("it is offered");
             offer.answer();
             begun.calls.push(offer);
             begun.hear_each_other();
@@ -275,7 +283,7 @@ const ROWS: [Row; 18] = [
         begin: |scene| scene.talks("1014", "1015"),
         meanwhile: |begun| begun.calls[0].hang_up(),
         after: |_, begun| {
-            begun.calls[1].ended(SOON).expect("the called is told");
+            begun.calls[1].ended(DEADLINE).expect("the called is told");
             None
         },
         records: &["answered"],
@@ -313,7 +321,7 @@ const ROWS: [Row; 18] = [
         begin: |scene| scene.talks("1022", "1023"),
         meanwhile: nothing,
         after: |_, begun| {
-            begun.calls[1].ended(SOON).expect("the called is told");
+            begun.calls[1].ended(DEADLINE).expect("the called is told");
             None
         },
         records: &["answered"],
@@ -327,7 +335,9 @@ const ROWS: [Row; 18] = [
             let mut begun = scene.talks("1028", "1029");
             begun.phones.push(scene.phone("1030", OTHER_HZ));
             assert_eq!(begun.calls[1].refer("1030"), Some(202));
-            begun.phones[2].incoming(0, SOON).expect("it rings there");
+            begun.phones[2]
+                .incoming(0, DEADLINE)
+                .expect("it rings there");
             hears(&begun.calls[0], MUSIC_HZ, "music before");
             begun
         },
@@ -336,7 +346,7 @@ const ROWS: [Row; 18] = [
             let again = rings_again(&begun.phones[2]);
             again.answer();
             begun.calls[1]
-                .ended(SOON)
+                .ended(DEADLINE)
                 .expect("the first phone is let go");
             Some([begun.calls[0].clone(), again])
         },
@@ -352,7 +362,7 @@ const ROWS: [Row; 18] = [
             let caller = scene.phone("1091", CALLER_HZ);
             let called = scene.phone("1093", OTHER_HZ);
             let call = caller.call(scene.dying, "1092");
-            called.incoming(0, SOON).expect("it rings there");
+            called.incoming(0, DEADLINE).expect("it rings there");
             Begun {
                 phones: vec![caller, called],
                 calls: vec![call],
@@ -387,7 +397,7 @@ const ROWS: [Row; 18] = [
         begin: |scene| scene.joins("5550004", "4004", "1024"),
         meanwhile: nothing,
         after: |_, begun| {
-            let told = begun.calls[0].ended(SOON).expect("it ends after that");
+            let told = begun.calls[0].ended(DEADLINE).expect("it ends after that");
             assert!(told.ended_by_peer, "{told:?}");
             None
         },
@@ -407,7 +417,7 @@ const ROWS: [Row; 18] = [
         after: |scene, begun| {
             hears(&begun.calls[0], MUSIC_HZ, "music after the greeting");
             scene.signs_in("a7");
-            let offer = begun.phones[1].incoming(0, SOON).expect("his turn");
+            let offer = begun.phones[1].incoming(0, DEADLINE).expect("his turn");
             offer.answer();
             Some([begun.calls[0].clone(), offer])
         },
@@ -425,8 +435,8 @@ fn rings_now(phone: &Phone) -> Call {
 
 /// Checks that the phone which rang rings again.
 fn rings_again(phone: &Phone) -> Call {
-    let first = phone.incoming(0, SOON).expect("as before");
-    first.ended(SOON).expect("the first ringing is over");
+    let first = phone.incoming(0, DEADLINE).expect("as before");
+    first.ended(DEADLINE).expect("the first ringing is over");
     rings_now(phone)
 }
 
@@ -434,7 +444,11 @@ fn rings_again(phone: &Phone) -> Call {
 fn answered_anew(begun: &Begun) -> [Call; 2] {
     let again = rings_again(&begun.phones[1]);
     again.answer();
-    assert!(begun.calls[0].answered(SOON), "{:?}", begun.calls[0].view());
+    assert!(
+        begun.calls[0].answered(DEADLINE),
+        "{:?}",
+        begun.calls[0].view()
+    );
     [begun.calls[0].clone(), again]
 }
 
@@ -476,9 +490,9 @@ impl Scene {
         called.set_policy(policy);
         let call = caller.call(self.dying, to);
         let mut calls = vec![call];
-        let other = called.incoming(0, SOON).expect("it rings there");
+        let other = called.incoming(0, DEADLINE).expect("it rings there");
         if matches!(policy, Policy::Answer { .. }) {
-            assert!(calls[0].answered(SOON), "{:?}", calls[0].view());
+            assert!(calls[0].answered(DEADLINE), "{:?}", calls[0].view());
             calls.push(other);
         }
         Begun {
@@ -503,7 +517,7 @@ impl Scene {
         let caller = Phone::new(phones(), from, "", CALLER_HZ);
         let agent = self.phone(agent, OTHER_HZ);
         let call = caller.call(self.dying, to);
-        assert!(call.answered(SOON), "{:?}", call.view());
+        assert!(call.answered(DEADLINE), "{:?}", call.view());
         Begun {
             phones: vec![caller, agent],
             calls: vec![call],
@@ -528,11 +542,11 @@ impl Scene {
         let api = self.cluster.any_api();
         let (ring, callback) = eventually(TURNS, "the dying node calls back", || {
             let call = caller.call(self.dying, to);
-            assert!(call.answered(SOON), "{:?}", call.view());
+            assert!(call.answered(DEADLINE), "{:?}", call.view());
             hears(&call, MUSIC_HZ, "music");
             call.audio().dial("1");
-            call.ended(SOON).expect("the exchange hangs up");
-            let callback = eventually(SOON, "the callback stands", || {
+            call.ended(DEADLINE).expect("the exchange hangs up");
+            let callback = eventually(DEADLINE, "the callback stands", || {
                 let rows = api.list("/v1/callbacks")?;
                 let row = rows.into_iter().find(|row| row["number"] == from)?;
                 row["id"].as_str().map(str::to_owned)
@@ -540,7 +554,7 @@ impl Scene {
             let phone = rung([&caller, &own]);
             let before = phone.calls().len();
             self.signs_in(agent);
-            let ring = phone.incoming(before, SOON).expect("it rings");
+            let ring = phone.incoming(before, DEADLINE).expect("it rings");
             let calls = api.list("/v1/calls").unwrap_or_default();
             let mut calls = calls.iter();
             let here = |row: &Value| node_number(&row["node"]) == Some(self.victim);
@@ -548,7 +562,7 @@ impl Scene {
                 return Some((ring, callback));
             }
             self.command(&["callback", "cancel", &callback]);
-            ring.ended(SOON).expect("it is taken back");
+            ring.ended(DEADLINE).expect("it is taken back");
             self.command(&["agent", "sign-out", agent]);
             None
         });
@@ -568,9 +582,11 @@ impl Scene {
                 scope.spawn(|| {
                     let begun = (row.begin)(self);
                     if row.passes.is_none() {
-                        eventually(SOON, &format!("{}: it is {}", row.name, row.word), || {
-                            (self.word(row)? == row.word).then_some(())
-                        });
+                        eventually(
+                            DEADLINE,
+                            &format!("{}: it is {}", row.name, row.word),
+                            || (self.word(row)? == row.word).then_some(()),
+                        );
                     }
                     begun
                 })
@@ -598,7 +614,7 @@ impl Scene {
             (other, caller)
         };
         ends.hang_up();
-        told.ended(SOON).expect("the other side is told");
+        told.ended(DEADLINE).expect("the other side is told");
     }
 
     /// Checks that the records are as many as expected, and that the talk in the last one matches

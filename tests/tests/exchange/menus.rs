@@ -7,10 +7,9 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::tone;
 
-const SOON: Duration = Duration::from_secs(15);
 /// The question for an order, and the menu behind it.
 const ORDER_HZ: u32 = 900;
 const MENU_HZ: u32 = 1_200;
@@ -41,7 +40,7 @@ otherwise = "hang_up"
 "#;
 
 fn hears(call: &Call, hz: u32) {
-    let heard = call.wait(SOON, |_| call.audio().hears(hz));
+    let heard = call.wait(DEADLINE, |_| call.audio().hears(hz));
     assert!(heard.is_some(), "{hz} Hz: {:?}", call.audio().counts());
 }
 
@@ -66,7 +65,7 @@ fn caller_in_a_menu_is_asked_again_when_the_node_dies() {
     let dying = *dying.expect("every node holds an address");
     let caller = Phone::new(IpAddr::from([127, 0, 0, 82]), "5550001", "", 440);
     let call = caller.call(dying, "4000");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     hears(&call, ORDER_HZ);
     // Half of the number, and time for its commit. The first key has ended the question.
     call.audio().dial("12");
@@ -78,7 +77,7 @@ fn caller_in_a_menu_is_asked_again_when_the_node_dies() {
     println!("the caller is asked again {outage} ms after the kill");
     call.audio().dial("34");
     hears(&call, MENU_HZ);
-    eventually(SOON, "the list says where the caller is", || {
+    eventually(DEADLINE, "the list says where the caller is", || {
         let calls = cluster.any_api().list("/v1/calls")?;
         let own = calls.iter().find(|one| one["from"] == "5550001")?;
         (own["menu"] == "menu:main").then_some(())
@@ -87,7 +86,7 @@ fn caller_in_a_menu_is_asked_again_when_the_node_dies() {
     hears(&call, MUSIC_HZ);
     call.hang_up();
 
-    let record = eventually(SOON, "the record is there", || {
+    let record = eventually(DEADLINE, "the record is there", || {
         let rows = cluster.any_api().cdrs()?;
         rows.into_iter().find(|row| row["from"] == "5550001")
     });

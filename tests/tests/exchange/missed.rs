@@ -7,10 +7,9 @@ use std::time::Duration;
 use serde_json::Value;
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::terminal::Terminal;
 
-const SOON: Duration = Duration::from_secs(15);
 const CODE: &str = "SW0612";
 /// How long an agent who missed a caller is not offered that caller again, plus one offer. If
 /// nothing rings within this time, the paused agent gets no offers.
@@ -43,7 +42,7 @@ fn agent(cluster: &Cluster, id: &str) -> Option<Value> {
 }
 
 fn wait_state(cluster: &Cluster, id: &str, state: &str) -> Value {
-    eventually(SOON, &format!("{id} is {state}"), || {
+    eventually(DEADLINE, &format!("{id} is {state}"), || {
         agent(cluster, id).filter(|agent| agent["state"] == state)
     })
 }
@@ -56,15 +55,15 @@ fn command(cluster: &Cluster, arguments: &[&str]) {
 /// Dials a feature code, and waits for its confirmation and the exchange's BYE.
 fn feature_code(phone: &Phone, server: SocketAddr, code: &str) {
     let call = phone.call(server, code);
-    assert!(call.answered(SOON), "{code}: {:?}", call.view());
-    call.ended(SOON).expect("the exchange hangs up");
+    assert!(call.answered(DEADLINE), "{code}: {:?}", call.view());
+    call.ended(DEADLINE).expect("the exchange hangs up");
 }
 
 /// A caller who waits and hears music.
 fn wait_in_queue(cluster: &Cluster, phone: &Phone, at: usize) -> Call {
     let call = phone.call(cluster.service(at), "4008");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    call.wait(SOON, |_| call.audio().hears(MUSIC_HZ))
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ))
         .expect("the caller hears music");
     call
 }
@@ -100,10 +99,10 @@ fn alarms(cluster: &Cluster) -> Option<Vec<Value>> {
 /// Checks that the alarm is gone everywhere. There may be others, since callers wait and no
 /// agent is free.
 fn is_quiet(cluster: &Cluster) {
-    eventually(SOON, "the alarm is over", || {
+    eventually(DEADLINE, "the alarm is over", || {
         alarms(cluster)?.is_empty().then_some(())
     });
-    eventually(SOON, "no check names it", || {
+    eventually(DEADLINE, "no check names it", || {
         let (_, out, _) = cluster.command(&["doctor"]);
         (!out.contains(CODE)).then_some(())
     });
@@ -111,7 +110,7 @@ fn is_quiet(cluster: &Cluster) {
 
 /// Checks that the alarm names the agent, over HTTP and on the command line.
 fn is_alarmed(cluster: &Cluster) {
-    let all = eventually(SOON, "there is an alarm", || {
+    let all = eventually(DEADLINE, "there is an alarm", || {
         alarms(cluster).filter(|all| !all.is_empty())
     });
     assert_eq!(all.len(), 1, "{all:#?}");
@@ -125,8 +124,10 @@ fn is_alarmed(cluster: &Cluster) {
 fn miss_two(agent_phone: &Phone, from: usize) -> Vec<String> {
     (from..from + 2)
         .map(|n| {
-            let offer = agent_phone.incoming(n, SOON).expect("a call is offered");
-            let view = offer.ended(SOON).expect("it rings out");
+            let offer = agent_phone
+                .incoming(n, DEADLINE)
+                .expect("a call is offered");
+            let view = offer.ended(DEADLINE).expect("it rings out");
             assert!(view.ended_by_peer, "{view:?}");
             view.peer
         })
@@ -163,20 +164,20 @@ fn agent_who_misses_offers_is_paused_and_returns_by_one_key() {
     assert_eq!(places(&cluster), standing, "the callers keep their places");
     for call in [&x_call, &y_call] {
         call.audio().forget();
-        call.wait(SOON, |_| call.audio().hears(MUSIC_HZ))
+        call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ))
             .expect("the caller hears music still");
     }
 
     println!("supervisors are told: over HTTP, on the console, by the command line, by event");
     is_alarmed(&cluster);
-    let text = console.wait(SOON, |text| {
+    let text = console.wait(DEADLINE, |text| {
         text.contains("a1 was set to Not ready: missed 2")
     });
     println!(
         "{}",
         text.unwrap_or_else(|| panic!("the console:\n{}", console.text()))
     );
-    let event = eventually(SOON, "there is an event", || {
+    let event = eventually(DEADLINE, "there is an event", || {
         while let Ok(Some(event)) = events.poll() {
             if event["type"] == "agent.missed" {
                 return Some(event);
@@ -195,7 +196,7 @@ fn agent_who_misses_offers_is_paused_and_returns_by_one_key() {
     cluster.kill(leader);
     let shown = wait_state(&cluster, "a1", "paused");
     assert_eq!(shown["reason"], "missed 2", "{shown:#}");
-    eventually(SOON, "there is the alarm of the agent", || {
+    eventually(DEADLINE, "there is the alarm of the agent", || {
         (alarms(&cluster)?.len() == 1).then_some(())
     });
     assert_eq!(places(&cluster), standing, "the callers keep their places");
@@ -206,25 +207,25 @@ fn agent_who_misses_offers_is_paused_and_returns_by_one_key() {
 
     println!("one key at the phone, and the agent is offered the first caller again");
     feature_code(&first, cluster.service(2), "*14");
-    let offer = first.incoming(rung + 1, SOON).expect("offered again");
+    let offer = first.incoming(rung + 1, DEADLINE).expect("offered again");
     assert_eq!(offer.view().peer, "5550010", "at his old place");
     is_quiet(&cluster);
 
     println!("missed once more: he is offered to another, and not to the first again");
     command(&cluster, &["agent", "sign-in", "a2"]);
     let to_second = second
-        .incoming(0, SOON)
+        .incoming(0, DEADLINE)
         .expect("offered to the other agent");
     // The second agent was free when the second caller's turn came; the first caller follows.
-    offer.ended(SOON).expect("it rings out");
+    offer.ended(DEADLINE).expect("it rings out");
     to_second.answer();
     to_second
-        .wait(SOON, |_| to_second.audio().hears(520))
+        .wait(DEADLINE, |_| to_second.audio().hears(520))
         .expect("the second agent talks with the second caller");
     to_second.hang_up();
-    y_call.ended(SOON).expect("that call is over");
+    y_call.ended(DEADLINE).expect("that call is over");
     let to_second = second
-        .incoming(1, SOON)
+        .incoming(1, DEADLINE)
         .expect("the first caller comes to the second agent");
     assert_eq!(to_second.view().peer, "5550010");
     assert_eq!(
@@ -234,10 +235,10 @@ fn agent_who_misses_offers_is_paused_and_returns_by_one_key() {
     );
     to_second.answer();
     x_call
-        .wait(SOON, |_| x_call.audio().hears(700))
+        .wait(DEADLINE, |_| x_call.audio().hears(700))
         .expect("the first caller talks with the second agent");
     to_second.hang_up();
-    x_call.ended(SOON).expect("that call is over");
+    x_call.ended(DEADLINE).expect("that call is over");
     let figures = cluster
         .any_api()
         .list("/v1/figures")

@@ -15,11 +15,10 @@ use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
 use strowger_tests::apart::{Apart, moving, phones, phones_at, service};
 use strowger_tests::lone::{Lone, OWN};
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 /// A mistake is reported within this time.
 const TOLD: Duration = Duration::from_secs(5);
-const SOON: Duration = Duration::from_secs(20);
 
 fn site() -> Site {
     Site::new(Takeover::Address, (1..=3).map(moving))
@@ -52,7 +51,7 @@ fn alarm(cluster: &Apart, asked: u8, code: &str) -> String {
 
 fn registered(at: u8, user: &str) -> Phone {
     let phone = Phone::new(phones(), user, &secret(user), 440);
-    eventually(SOON, "the phone is registered", || {
+    eventually(DEADLINE, "the phone is registered", || {
         (phone.register(moving(at), 600) == Some(200)).then_some(())
     });
     phone.set_policy(Policy::Answer {
@@ -117,11 +116,11 @@ fn node_without_rights_gives_up_its_addresses_and_says_why() {
     };
     cluster.end(victim);
     // Otherwise the node's earlier run might pass for the new one, and its start would count as the wait for the alarm.
-    eventually(SOON, "the node is down", || {
+    eventually(DEADLINE, "the node is down", || {
         (!are_all_up(&cluster)?).then_some(())
     });
     cluster.run_unprivileged(victim);
-    eventually(SOON, "the node is up", || {
+    eventually(DEADLINE, "the node is up", || {
         are_all_up(&cluster)?.then_some(())
     });
     println!("{}", alarm(&cluster, other, "SW0120"));
@@ -170,7 +169,7 @@ fn firewall_that_drops_sip_at_one_node_is_an_alarm() {
     let Some(cluster) = Apart::start(site().text(), &passwords()) else {
         return;
     };
-    let closed = eventually(SOON, "the address is held", || holder(&cluster, 1, 2));
+    let closed = eventually(DEADLINE, "the address is held", || holder(&cluster, 1, 2));
     let firewall = |rules: &str| {
         let done = cluster.on_machine(closed, || Command::new("nft").arg(rules).status());
         assert!(done.is_ok_and(|status| status.success()), "nft {rules}");
@@ -184,7 +183,7 @@ fn firewall_that_drops_sip_at_one_node_is_an_alarm() {
         let raised = alarms.filter(|alarm| alarm["code"] == "SW0654");
         raised.map(|alarm| alarm["what"].to_string()).collect()
     };
-    let told: Vec<String> = eventually(2 * SOON, "an alarm", || {
+    let told: Vec<String> = eventually(DEADLINE, "an alarm", || {
         Some(raised()).filter(|told: &Vec<String>| !told.is_empty())
     });
     let address = moving(2).ip().to_string();
@@ -195,7 +194,9 @@ fn firewall_that_drops_sip_at_one_node_is_an_alarm() {
         "{out}"
     );
     firewall("delete table inet wall");
-    eventually(SOON, "the alarm ends", || raised().is_empty().then_some(()));
+    eventually(DEADLINE, "the alarm ends", || {
+        raised().is_empty().then_some(())
+    });
 }
 
 #[test]
@@ -209,7 +210,7 @@ fn machine_without_a_route_to_the_carrier_is_an_alarm() {
     let Some(cluster) = Apart::start(site.text(), &passwords()) else {
         return;
     };
-    let lacking = eventually(SOON, "the address is held", || holder(&cluster, 1, 2));
+    let lacking = eventually(DEADLINE, "the address is held", || holder(&cluster, 1, 2));
     let route = |verb: &str| {
         let words = ["route", verb, "blackhole", &carrier.to_string()];
         let done = cluster.on_machine(lacking, || Command::new("ip").args(words).status());
@@ -223,11 +224,11 @@ fn machine_without_a_route_to_the_carrier_is_an_alarm() {
     route("add");
     let caller = Phone::at((carrier, 5_070).into(), "4930123", "", 440);
     let _call = caller.call(moving(2), "1001");
-    eventually(SOON, "an alarm", || is_raised().then_some(()));
+    eventually(DEADLINE, "an alarm", || is_raised().then_some(()));
     let (code, out, _) = cluster.command(&["doctor"]);
     assert!(code == 1 && out.contains("has no return route"), "{out}");
     route("del");
-    eventually(SOON, "the alarm ends", || (!is_raised()).then_some(()));
+    eventually(DEADLINE, "the alarm ends", || (!is_raised()).then_some(()));
 }
 
 #[test]
@@ -271,7 +272,7 @@ fn a_full_disk_drains_its_node_and_room_brings_it_back() {
         (new != victim).then_some(())
     });
     talking.audio().forget();
-    let goes_on = talking.wait(SOON, |_| talking.audio().hears(440));
+    let goes_on = talking.wait(DEADLINE, |_| talking.audio().hears(440));
     assert!(goes_on.is_some(), "the call goes on");
     talking.hang_up();
     let again = calls(&caller, at, "1002").expect("new calls are taken by the others");
@@ -285,7 +286,7 @@ fn a_full_disk_drains_its_node_and_room_brings_it_back() {
     println!("somebody makes room");
     disk.clear();
     cluster.wait_at_home();
-    eventually(SOON, "no alarm is left", || {
+    eventually(DEADLINE, "no alarm is left", || {
         alarms(&cluster, other).is_empty().then_some(())
     });
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -325,7 +326,7 @@ fn nodes_on_full_disk_keep_calls_and_recover_with_room() {
     assert_ne!(code, 0);
     assert!(err.contains("SW0126"), "{err}");
     talking.audio().forget();
-    let goes_on = talking.wait(SOON, |_| talking.audio().hears(440));
+    let goes_on = talking.wait(DEADLINE, |_| talking.audio().hears(440));
     assert!(goes_on.is_some(), "the call goes on");
 
     println!("somebody makes room");
@@ -336,13 +337,13 @@ fn nodes_on_full_disk_keep_calls_and_recover_with_room() {
             cluster.start_again(number);
         }
     }
-    eventually(SOON, "new calls are taken", || {
+    eventually(DEADLINE, "new calls are taken", || {
         let call = calls(&caller, 1, "1002").ok()?;
         call.hang_up();
         Some(())
     });
     talking.hang_up();
-    let records = eventually(SOON, "each call has its record", || {
+    let records = eventually(DEADLINE, "each call has its record", || {
         let records = cluster.any_api().cdrs()?;
         (records.len() >= 2).then_some(records)
     });
@@ -367,7 +368,7 @@ fn a_log_moved_away_is_opened_anew_and_commands_need_no_flags() {
         let text = std::fs::read_to_string(&log).ok()?;
         text.contains("log file reopened").then_some(())
     });
-    eventually(SOON, "it runs on", || {
+    eventually(DEADLINE, "it runs on", || {
         let ready = cluster.api(2).get("/health/ready").ok()?;
         (ready.status == 200).then_some(())
     });
@@ -380,7 +381,7 @@ fn a_log_moved_away_is_opened_anew_and_commands_need_no_flags() {
 
     // No command has run on this machine before its node ends.
     let data = cluster.log_file(3).with_file_name("../data");
-    eventually(SOON, "the daemon names the other nodes", || {
+    eventually(DEADLINE, "the daemon names the other nodes", || {
         let nodes = std::fs::read_to_string(data.join("admin.token.nodes")).ok()?;
         (nodes.lines().count() == 3).then_some(())
     });
@@ -405,7 +406,7 @@ fn the_next_command_after_init_and_run_works_without_flags() {
         assert!(Path::new(&machine.path(name)).is_file(), "{name}");
     }
     machine.start();
-    let token = eventually(SOON, "an invitation", || {
+    let token = eventually(DEADLINE, "an invitation", || {
         let (code, out, err) = machine.run("strowger", &["node", "invite"]);
         println!("{}", err.trim());
         (code == 0).then(|| out.trim().to_owned())

@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use strowger_tests::phone::Call;
+use strowger_tests::poll::DEADLINE;
 use strowger_tests::tone;
-
-use super::apart::SOON;
 
 /// The audio that is judged.
 const HEARD: Duration = Duration::from_millis(400);
@@ -44,6 +43,6 @@ pub(super) fn hears_only(call: &Call, wanted: &[u32], unwanted: &[u32]) {
         let is_whole = length >= 3_200;
         is_whole && wanted.iter().all(|one| *one >= least) && unwanted.iter().all(|one| *one < 0.05)
     };
-    call.wait(SOON, |_| is_right())
+    call.wait(DEADLINE, |_| is_right())
         .unwrap_or_else(|| panic!("{wanted:?} and not {unwanted:?}: {:?}", heard()));
 }

@@ -9,11 +9,10 @@ use serde_json::Value;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::manual;
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 use strowger_tests::unpacked::Unpacked;
 
-const SOON: Duration = Duration::from_secs(20);
 /// Prometheus listens here.
 const PROMETHEUS: &str = "127.0.0.90:9090";
 
@@ -129,7 +128,7 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
         .stdout(Stdio::null())
         .stderr(log);
     let _prometheus = Ends(prometheus.spawn().expect("it was unpacked"));
-    eventually(SOON, "Prometheus scrapes three nodes", || {
+    eventually(DEADLINE, "Prometheus scrapes three nodes", || {
         (ask("sum(up{job=\"strowger\"})")? == [3.0]).then_some(())
     });
 
@@ -149,15 +148,15 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
     );
     for n in 0..2 {
         let call = town.call(cluster.service(0), "4008");
-        assert!(call.answered(SOON));
-        let taken = agent.incoming(n, SOON).expect("the agent is rung");
-        assert!(taken.answered(SOON));
+        assert!(call.answered(DEADLINE));
+        let taken = agent.incoming(n, DEADLINE).expect("the agent is rung");
+        assert!(taken.answered(DEADLINE));
         call.hang_up();
         let ready = || {
             let agents = cluster.command_list(&["agent", "list"]);
             (agents.first()?["state"] == "ready").then_some(())
         };
-        eventually(SOON, "the agent is ready again", ready);
+        eventually(DEADLINE, "the agent is ready again", ready);
     }
     let text = std::fs::read_to_string(files.join("dashboard.json")).expect("it is there");
     let dashboard: Value = serde_json::from_str(&text).expect("JSON");
@@ -166,7 +165,7 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
     assert!(all.len() > 15, "{all:?}");
     for query in all {
         let query = query.replace("$job", "strowger");
-        let values = eventually(SOON, &query, || {
+        let values = eventually(DEADLINE, &query, || {
             let values = ask(&query)?;
             values
                 .iter()

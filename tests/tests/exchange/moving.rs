@@ -13,11 +13,10 @@ use strowger_tests::apart::{Apart, moving, phones};
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::behind::Behind;
 use strowger_tests::cluster::{MUSIC_HZ, node_number};
-use strowger_tests::connected::ConnectedPhone;
+use strowger_tests::phone::message::response_to;
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(15);
 /// The address of the carrier's machine.
 const CARRIER: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 73, 0, 120));
 /// Longer than an address stays on the machine of a dead daemon.
@@ -56,14 +55,14 @@ fn phone(at: u8, user: &str, hz: u32) -> Phone {
 }
 
 fn hears(call: &Call, hz: u32, what: &str) {
-    call.wait(SOON, |_| call.audio().hears(hz))
+    call.wait(DEADLINE, |_| call.audio().hears(hz))
         .unwrap_or_else(|| panic!("{what}: {:?} {:?}", call.view(), call.audio().counts()));
 }
 
 /// The number of the node that holds a service address.
 fn holder(cluster: &Apart, address: u8) -> u8 {
     let wanted = moving(address).ip().to_string();
-    eventually(SOON, "the address has a holder", || {
+    eventually(DEADLINE, "the address has a holder", || {
         let nodes = cluster.any_api().list("/v1/nodes")?;
         let holds = nodes.iter().find(|node| {
             let held = node["service_addresses"].as_array();
@@ -74,7 +73,7 @@ fn holder(cluster: &Apart, address: u8) -> u8 {
 }
 
 fn one_record(cluster: &Apart, number: &str) {
-    let rows = eventually(SOON, &format!("{number} has its record"), || {
+    let rows = eventually(DEADLINE, &format!("{number} has its record"), || {
         let rows = cluster.any_api().cdrs()?;
         let own = rows.into_iter().filter(|row| row["from"] == number);
         let rows: Vec<Value> = own.collect();
@@ -96,13 +95,13 @@ fn address_moves_to_another_machine_unnoticed_by_phones() {
     println!("two talk and one waits, all by way of node {victim}, the leader");
     let (caller, called) = (phone(at, "1007", 440), phone(at, "1008", 620));
     let talking = caller.call(moving(at), "1008");
-    assert!(talking.answered(SOON), "{:?}", talking.view());
-    let talked_to = called.incoming(0, SOON).expect("it was answered there");
+    assert!(talking.answered(DEADLINE), "{:?}", talking.view());
+    let talked_to = called.incoming(0, DEADLINE).expect("it was answered there");
     hears(&talking, 620, "the caller hears");
     hears(&talked_to, 440, "the called hears");
     let first = Phone::new(phones(), "5550001", "", 500);
     let waiting = first.call(moving(at), "4008");
-    assert!(waiting.answered(SOON), "{:?}", waiting.view());
+    assert!(waiting.answered(DEADLINE), "{:?}", waiting.view());
     hears(&waiting, MUSIC_HZ, "who waits hears music");
 
     println!("node {victim} is killed; its machine goes on, with the address");
@@ -147,7 +146,7 @@ fn address_moves_to_another_machine_unnoticed_by_phones() {
     let agent = phone(at, "1001", 700);
     let (code, _, err) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{err}");
-    let offer = agent.incoming(0, SOON).expect("the call is offered");
+    let offer = agent.incoming(0, DEADLINE).expect("the call is offered");
     hears(&waiting, 700, "caller and agent talk");
     hears(&offer, 500, "agent and caller talk");
     assert_eq!(talking.hold(), Some(200));
@@ -155,9 +154,9 @@ fn address_moves_to_another_machine_unnoticed_by_phones() {
     assert_eq!(talking.resume(), Some(200));
     hears(&talked_to, 440, "and then the caller again");
     talked_to.hang_up();
-    talking.ended(SOON).expect("the caller is told");
+    talking.ended(DEADLINE).expect("the caller is told");
     waiting.hang_up();
-    let view = offer.ended(SOON).expect("the agent is told");
+    let view = offer.ended(DEADLINE).expect("the agent is told");
     assert_eq!(view.phase, Phase::Ended);
     for number in ["1007", "5550001"] {
         one_record(&cluster, number);
@@ -183,19 +182,19 @@ fn caller_over_tls_behind_a_nat_is_heard_after_a_takeover() {
         answers: false,
     };
     let mut inside = home.enter(|| Baresip::start(&account));
-    assert!(inside.registers(SOON), "{}", inside.log());
+    assert!(inside.registers(DEADLINE), "{}", inside.log());
     let outside = phone(1, "1006", 620);
     inside.dial(&format!("sip:1006@{}", moving(1).ip()));
-    let call = outside.incoming(0, SOON).expect("it rings there");
+    let call = outside.incoming(0, DEADLINE).expect("it rings there");
     hears(&call, 440, "the caller is heard");
 
     let victim = holder(&cluster, 1);
     cluster.kill(victim);
-    eventually(SOON, "the address has moved", || {
+    eventually(DEADLINE, "the address has moved", || {
         (holder(&cluster, 1) != victim).then_some(())
     });
     let before = inside.tenths_of(620);
-    eventually(SOON, "the caller hears on", || {
+    eventually(DEADLINE, "the caller hears on", || {
         (inside.tenths_of(620) >= before + 10).then_some(())
     });
     call.audio().forget();
@@ -229,13 +228,15 @@ fn a_phone_behind_a_nat_and_a_carrier_of_one_address_talk_on() {
     assert_eq!(inside.register(moving(at), 600), Some(200));
     let outside = phone(at, "1006", 620);
     let called = outside.call(moving(at), "1005");
-    assert!(called.answered(SOON), "{:?}", called.view());
-    let calling_in = inside.incoming(0, SOON).expect("it rang behind the NAT");
+    assert!(called.answered(DEADLINE), "{:?}", called.view());
+    let calling_in = inside
+        .incoming(0, DEADLINE)
+        .expect("it rang behind the NAT");
     hears(&called, 440, "who is behind the NAT is heard");
     hears(&calling_in, 620, "and hears");
     let calling_out = home.enter(|| inside.call(moving(at), "95551234"));
-    assert!(calling_out.answered(SOON), "{:?}", calling_out.view());
-    let at_carrier = far.incoming(0, SOON).expect("it rang at the carrier");
+    assert!(calling_out.answered(DEADLINE), "{:?}", calling_out.view());
+    let at_carrier = far.incoming(0, DEADLINE).expect("it rang at the carrier");
     hears(&calling_out, 500, "the far end is heard");
     hears(&at_carrier, 440, "and hears");
 
@@ -264,18 +265,18 @@ fn a_phone_behind_a_nat_and_a_carrier_of_one_address_talk_on() {
     assert_eq!(calling_in.resume(), Some(200));
     hears(&called, 440, "and then the other again");
     called.hang_up();
-    calling_in.ended(SOON).expect("told behind the NAT");
+    calling_in.ended(DEADLINE).expect("told behind the NAT");
     at_carrier.hang_up();
-    calling_out.ended(SOON).expect("told behind the NAT");
+    calling_out.ended(DEADLINE).expect("told behind the NAT");
     let again = outside.call(moving(at), "1005");
-    assert!(again.answered(SOON), "{:?}", again.view());
+    assert!(again.answered(DEADLINE), "{:?}", again.view());
     hears(
         &again,
         440,
         "the phone behind the NAT is reached where it registered",
     );
     again.hang_up();
-    let calls = eventually(SOON, "each call has its record", || {
+    let calls = eventually(DEADLINE, "each call has its record", || {
         let rows = cluster.any_api().cdrs()?;
         (rows.len() == 3).then_some(rows)
     });
@@ -301,12 +302,13 @@ fn node_cut_off_yields_address_that_another_announces() {
     let at = at.expect("each node holds an address");
     let (caller, called) = (phone(at, "1007", 440), phone(at, "1008", 620));
     let talking = caller.call(moving(at), "1008");
-    assert!(talking.answered(SOON), "{:?}", talking.view());
-    let talked_to = called.incoming(0, SOON).expect("it was answered there");
+    assert!(talking.answered(DEADLINE), "{:?}", talking.view());
+    let talked_to = called.incoming(0, DEADLINE).expect("it was answered there");
     hears(&talking, 620, "the caller hears");
     hears(&talked_to, 440, "the called hears");
-    let idle = ConnectedPhone::start(phones(), moving(at), "1009", &secret("1009"));
-    eventually(SOON, "a phone over TCP registers", || {
+    let idle = Phone::over_tcp(phones(), moving(at), "1009", &secret("1009"));
+    idle.set_policy(Policy::Refuse(486));
+    eventually(DEADLINE, "a phone over TCP registers", || {
         (idle.registrations() == 1).then_some(())
     });
 
@@ -315,7 +317,7 @@ fn node_cut_off_yields_address_that_another_announces() {
         call.audio().reset();
     }
     cluster.isolate(alone);
-    eventually(SOON, "it gives its address up", || {
+    eventually(DEADLINE, "it gives its address up", || {
         let said = "another node announced this service address; releasing it";
         let log = cluster.log(alone);
         let said = log.iter().any(|event| event["fields"]["message"] == said);
@@ -330,9 +332,9 @@ fn node_cut_off_yields_address_that_another_announces() {
 
     println!("the phone over TCP is told that its connection is dead, and can be called");
     let other = phone(at, "1010", 500);
-    eventually(SOON, "it is called", || {
-        let refused = other.call(moving(at), "1009").ended(SOON);
-        refused.filter(|_| idle.calls() > 0)
+    eventually(DEADLINE, "it is called", || {
+        let refused = other.call(moving(at), "1009").ended(DEADLINE);
+        refused.filter(|_| !idle.calls().is_empty())
     });
     assert!(idle.registrations() > 1, "over a new connection");
 
@@ -340,7 +342,7 @@ fn node_cut_off_yields_address_that_another_announces() {
     cluster.rejoin(alone);
     cluster.wait_at_home();
     talked_to.hang_up();
-    talking.ended(SOON).expect("the caller is told");
+    talking.ended(DEADLINE).expect("the caller is told");
     one_record(&cluster, "1007");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -354,23 +356,30 @@ fn phone_that_rang_over_a_lost_connection_is_not_found_busy() {
     let victim = cluster.leader() % 3 + 1;
     let at = (1..=3).find(|at| holder(&cluster, *at) == victim);
     let at = at.expect("each node holds an address");
-    let called = ConnectedPhone::start(phones(), moving(at), "1009", &secret("1009"));
-    called.free();
-    eventually(SOON, "it registers", || {
+    let called = Phone::over_tcp(phones(), moving(at), "1009", &secret("1009"));
+    // It is busy until the first INVITE has been cancelled.
+    let mut is_ringing = false;
+    called.set_script(move |request| {
+        is_ringing &= request.method() != Some("CANCEL");
+        let is_busy =
+            request.method() == Some("INVITE") && std::mem::replace(&mut is_ringing, true);
+        is_busy.then(|| response_to(request, 486))
+    });
+    eventually(DEADLINE, "it registers", || {
         (called.registrations() == 1).then_some(())
     });
     let caller = phone(at, "1007", 440);
     let call = caller.call(moving(at), "1009");
-    let rings = call.wait(SOON, |view| view.phase == Phase::Ringing);
+    let rings = call.wait(DEADLINE, |view| view.phase == Phase::Ringing);
     rings.expect("the caller hears it ring");
     cluster.pull_plug(victim);
-    eventually(SOON, "it is called anew", || {
-        (called.calls() == 2).then_some(())
+    eventually(DEADLINE, "it is called anew", || {
+        (called.calls().len() == 2).then_some(())
     });
     // A refusal would have been committed before this registration.
     assert_eq!(caller.register(moving(at), 600), Some(200));
     call.hang_up();
-    let status = call.ended(SOON).expect("it is cancelled").status;
+    let status = call.ended(DEADLINE).expect("it is cancelled").status;
     assert_eq!(status, Some(487), "it was still ringing");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

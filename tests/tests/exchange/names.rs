@@ -3,13 +3,13 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use strowger_tests::carrier::Carrier;
 use strowger_tests::cluster::Cluster;
+use strowger_tests::latency;
 use strowger_tests::name_server::NameServer;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::phone::carrier::Carrier;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(30);
 /// A call whose first server is dead reaches the next one within this time.
 const PASSED_OVER: Duration = Duration::from_secs(4);
 /// Not the account number, but the login name that the site gives.
@@ -25,18 +25,18 @@ fn address(text: &str) -> SocketAddr {
 fn call(phone: &Phone, server: SocketAddr, carrier: &Carrier) -> Duration {
     let (before, begun) = (carrier.calls().len(), Instant::now());
     let call = phone.call(server, "030123450");
-    eventually(SOON, "the carrier has the call", || {
+    eventually(DEADLINE, "the carrier has the call", || {
         (carrier.calls().len() > before).then_some(())
     });
     let took = begun.elapsed();
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
     took
 }
 
 /// Waits until every node has this address of a carrier.
 fn is_called_at(cluster: &Cluster, address: &str) {
-    eventually(SOON, &format!("every node knows {address}"), || {
+    eventually(DEADLINE, &format!("every node knows {address}"), || {
         let mut all = cluster.apis().into_iter();
         let knows = all.all(|api| {
             let trunks = api.list("/v1/trunks").unwrap_or_default();
@@ -64,7 +64,7 @@ fn carrier_is_found_by_name_and_dead_servers_are_passed_over() {
     });
     let names = started.expect("the name server runs");
     let carrier = Carrier::start(address("127.0.0.50:5070"), LOGIN, 300);
-    eventually(SOON, "registered at the server that answers", || {
+    eventually(DEADLINE, "registered at the server that answers", || {
         carrier.contacts().pop()
     });
     // From here on no name server answers, and the last answers hold.
@@ -80,10 +80,9 @@ fn carrier_is_found_by_name_and_dead_servers_are_passed_over() {
     assert_eq!(phone.register(cluster.service(0), 300), Some(200));
     for index in 0..3 {
         let took = call(&phone, cluster.service(index), &carrier);
-        println!("the carrier had a call after {} ms", took.as_millis());
-        assert!(took < PASSED_OVER, "{took:?}");
+        latency::record("the carrier has the call", took, PASSED_OVER);
     }
-    eventually(SOON, "the nodes have asked in vain", || {
+    eventually(DEADLINE, "the nodes have asked in vain", || {
         (names.questions() > before + 12).then_some(())
     });
     call(&phone, cluster.service(0), &carrier);
@@ -95,7 +94,7 @@ fn carrier_is_found_by_name_and_dead_servers_are_passed_over() {
     let (code, out, err) = cluster.command(&["route", "test", "1001", "030123450"]);
     assert_eq!(code, 0, "{err}");
     assert!(out.contains("127.0.0.50:5070/udp"), "{out}");
-    eventually(SOON, "an alarm names the host that is nowhere", || {
+    eventually(DEADLINE, "an alarm names the host that is nowhere", || {
         let (_, alarms, _) = cluster.command(&["alarm", "list"]);
         let is_told = alarms.contains("ghost.test") && alarms.contains("SW0632");
         is_told.then_some(())

@@ -6,14 +6,13 @@ use std::time::Duration;
 
 use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
 use strowger_tests::apart::{Apart, phones, service};
-use strowger_tests::carrier::Carrier;
 use strowger_tests::cluster::node_number;
 use strowger_tests::name_server::NameServer;
+use strowger_tests::phone::carrier::Carrier;
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs::ip;
 
-const SOON: Duration = Duration::from_secs(30);
 const CARRIER: u8 = 1;
 const PHONES: u8 = 2;
 /// Behind a gateway on the carrier network.
@@ -78,7 +77,7 @@ fn apply(cluster: &Apart, site: &Site) -> String {
     )
     .expect("writable");
     // It is refused until the nodes have reported their new subnets.
-    eventually(SOON, "the site is applied", || {
+    eventually(DEADLINE, "the site is applied", || {
         let (code, out, err) = cluster.command(&["site", "apply", file.to_str()?]);
         assert!(code == 0 || err.contains("SW0119"), "{err}");
         (code == 0).then(|| out + &err)
@@ -87,7 +86,7 @@ fn apply(cluster: &Apart, site: &Site) -> String {
 
 /// Waits until one node holds all these addresses.
 fn holder(cluster: &Apart, group: &[SocketAddr]) -> u8 {
-    eventually(SOON, "one node holds the group", || {
+    eventually(DEADLINE, "one node holds the group", || {
         let nodes = cluster.any_api().list("/v1/nodes")?;
         let node = nodes.iter().find(|node| {
             let held = node["service_addresses"].as_array();
@@ -119,10 +118,10 @@ impl Parties {
                 talk: None,
             });
         }
-        eventually(SOON, "the phone registers", || {
+        eventually(DEADLINE, "the phone registers", || {
             (phone.register(registrar, 600) == Some(200)).then_some(())
         });
-        eventually(SOON, "the trunk is probed", || {
+        eventually(DEADLINE, "the trunk is probed", || {
             (carrier.options_seen() > 0).then_some(())
         });
         Self {
@@ -139,15 +138,15 @@ impl Parties {
         } else {
             (&self.phone, &self.carrier)
         };
-        eventually(SOON, "the address is served", || from.options(server));
+        eventually(DEADLINE, "the address is served", || from.options(server));
         let before = to.calls().len();
         let caller = from.call(server, number);
         assert!(
-            caller.answered(SOON),
+            caller.answered(DEADLINE),
             "{number} at {server}: {:?}",
             caller.view()
         );
-        let callee = to.incoming(before, SOON).expect("it was answered");
+        let callee = to.incoming(before, DEADLINE).expect("it was answered");
         let ends = if is_inbound {
             (caller, callee)
         } else {
@@ -166,7 +165,7 @@ impl Parties {
             for (end, hz) in [(carrier, 440), (phone, 620)] {
                 end.audio().forget();
                 assert!(
-                    end.wait(SOON, |_| end.audio().hears(hz)).is_some(),
+                    end.wait(DEADLINE, |_| end.audio().hears(hz)).is_some(),
                     "{:?}",
                     end.view()
                 );
@@ -181,7 +180,7 @@ impl Parties {
     fn hang_up(&mut self) {
         for (carrier, phone) in self.calls.drain(..) {
             phone.hang_up();
-            let view = carrier.ended(SOON).expect("the carrier gets the BYE");
+            let view = carrier.ended(DEADLINE).expect("the carrier gets the BYE");
             assert!(
                 view.byes_from[0].1.to_string().starts_with("10.1.1."),
                 "{view:?}"
@@ -211,7 +210,7 @@ fn inferred_networks_survive_a_link_and_a_node_failure() {
     for net in [PHONES, CARRIER] {
         let unplugged = holder(&cluster, &group);
         run_ip(&format!("link set net{net}n{unplugged} down"));
-        eventually(SOON, "the group moves", || {
+        eventually(DEADLINE, "the group moves", || {
             (holder(&cluster, &group) != unplugged).then_some(())
         });
         parties.assert_audio();
@@ -224,11 +223,11 @@ fn inferred_networks_survive_a_link_and_a_node_failure() {
     let (carrier, phone) = &parties.calls[0];
     assert_eq!(carrier.offer_fax(), Some(200));
     carrier.audio().send_fax(vec![vec![0, 1, 1, 2, 0, 0]; 20]);
-    eventually(SOON, "T.38 crosses the networks", || {
+    eventually(DEADLINE, "T.38 crosses the networks", || {
         phone.audio().fax().pop()
     });
     parties.hang_up();
-    eventually(SOON, "one CDR per call", || {
+    eventually(DEADLINE, "one CDR per call", || {
         cluster.any_api().cdrs().filter(|rows| rows.len() == 4)
     });
 }
@@ -248,21 +247,28 @@ fn double_link_fault_ends_only_the_unacknowledged_call() {
     // A UAC stops acknowledging retransmissions 32 s after the first 200.
     let gateway = Phone::new(at(CARRIER, 100).ip(), "5550002", "", 620);
     let established = gateway.call(at(CARRIER, 21), "4001");
-    assert!(established.answered(SOON), "{:?}", established.view());
+    assert!(established.answered(DEADLINE), "{:?}", established.view());
     // The first 20 s after startup count as following an outage.
     assert!(established.ended(Duration::from_secs(20)).is_none());
     gateway.withhold_acks(true);
-    let callee = parties.phone.incoming(0, SOON).expect("it was answered");
+    let callee = parties
+        .phone
+        .incoming(0, DEADLINE)
+        .expect("it was answered");
     parties.calls.push((established, callee));
     parties.dial(at(CARRIER, 21), "4001");
     let unacknowledged = gateway.call(at(CARRIER, 21), "4001");
-    assert!(unacknowledged.answered(SOON), "{:?}", unacknowledged.view());
+    assert!(
+        unacknowledged.answered(DEADLINE),
+        "{:?}",
+        unacknowledged.view()
+    );
 
     for node in cluster.numbers() {
         run_ip(&format!("link set net{CARRIER}n{node} nomaster"));
     }
     run_ip(&format!("link set net{PHONES}n{unplugged} down"));
-    eventually(SOON, "the group moves", || {
+    eventually(DEADLINE, "the group moves", || {
         (holder(&cluster, &group) != unplugged).then_some(())
     });
     let ended = parties.calls[1].1.ended(Duration::from_secs(8));
@@ -274,7 +280,7 @@ fn double_link_fault_ends_only_the_unacknowledged_call() {
     run_ip(&format!("neighbour flush dev net{CARRIER}"));
     parties.assert_audio();
 
-    unacknowledged.ended(SOON).expect("its ACK times out");
+    unacknowledged.ended(DEADLINE).expect("its ACK times out");
     parties.assert_audio();
     assert_eq!(cluster.said("ACK timeout; ending the leg"), 1);
     parties.hang_up();
@@ -307,7 +313,9 @@ fn one_carrier_address_serves_all_calls_through_regrouping() {
             .contains("reaches trunk telco")
     };
     apply(&cluster, &site(&[]));
-    eventually(SOON, "doctor warns", || is_warned(&cluster).then_some(()));
+    eventually(DEADLINE, "doctor warns", || {
+        is_warned(&cluster).then_some(())
+    });
     apply(&cluster, &site(&[21]));
     let mut parties = Parties::new(SBC, at(PHONES, 22));
     assert!(!is_warned(&cluster));
@@ -353,25 +361,27 @@ fn reinvite_failover_keeps_each_leg_on_its_network() {
         );
     apply(&cluster, &site);
     let file = cluster.file("site.toml");
-    eventually(SOON, "each node has reported both addresses", || {
+    eventually(DEADLINE, "each node has reported both addresses", || {
         let (code, out, err) = cluster.command(&["site", "check", file.to_str()?]);
         (code == 0 && !(out + &err).contains("reaches trunk")).then_some(())
     });
     let mut parties = Parties::new(SBC, at(PHONES, 1));
-    let contact = eventually(SOON, "the trunk registers", || registrar.contacts().pop());
+    let contact = eventually(DEADLINE, "the trunk registers", || {
+        registrar.contacts().pop()
+    });
     assert!(contact.contains("@10.1.1."), "{contact}");
     parties.dial(at(CARRIER, 1), "4001");
     parties.dial(at(PHONES, 1), "95550001");
 
     parties.carrier.set_policy(Policy::Ring);
     let _caller = parties.phone.call(at(PHONES, 1), "95550002");
-    let orphan = parties.carrier.incoming(2, SOON).expect("it rings");
+    let orphan = parties.carrier.incoming(2, DEADLINE).expect("it rings");
     cluster.kill(1);
     assert!(
-        orphan.ended(SOON).is_some(),
+        orphan.ended(DEADLINE).is_some(),
         "the orphaned leg is cancelled"
     );
-    eventually(SOON, "each leg is re-INVITEd", || {
+    eventually(DEADLINE, "each leg is re-INVITEd", || {
         (parties.reinvites() >= 4).then_some(())
     });
     parties.assert_audio();

@@ -9,15 +9,13 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use strowger_tests::api::Api;
 use strowger_tests::cluster::{Cluster, GREETING_HZ, MUSIC_HZ, node_number};
+use strowger_tests::latency;
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::sipp::{Sipp, authentication};
 
-const SOON: Duration = Duration::from_secs(15);
 /// On an idle machine, all service addresses take new calls this long after a kill.
-const OUTAGE_MAX: Duration = Duration::from_secs(1);
-/// The same if other programs use the processors as well.
-const OUTAGE_BUSY_MAX: Duration = Duration::from_secs(4);
+pub(super) const OUTAGE_MAX: Duration = Duration::from_secs(1);
 /// How long audio is watched across a kill.
 const WATCH: Duration = Duration::from_secs(4);
 
@@ -76,17 +74,17 @@ fn pair(cluster: &Cluster, holders: &BTreeMap<SocketAddr, u64>, node: u64, n: u3
     });
     let call = a.call(server, &users[1]);
     assert!(
-        call.answered(SOON),
+        call.answered(DEADLINE),
         "{} calls {}: {:?}",
         users[0],
         users[1],
         call.view()
     );
-    let other = b.incoming(0, SOON).expect("it was answered there");
-    call.wait(SOON, |_| call.audio().hears(620))
+    let other = b.incoming(0, DEADLINE).expect("it was answered there");
+    call.wait(DEADLINE, |_| call.audio().hears(620))
         .expect("the caller hears the called");
     other
-        .wait(SOON, |_| other.audio().hears(440))
+        .wait(DEADLINE, |_| other.audio().hears(440))
         .expect("the called hears the caller");
     Pair {
         node,
@@ -111,7 +109,7 @@ fn waiting(holders: &BTreeMap<SocketAddr, u64>, node: u64, n: u32) -> Waiting {
     let phone = Phone::new(stranger(20 + 10 * node + u64::from(n)), &number, "", 440);
     let call = phone.call(server, "4008");
     assert!(
-        call.answered(SOON),
+        call.answered(DEADLINE),
         "{number} at {server}: {:?}",
         call.view()
     );
@@ -156,7 +154,7 @@ fn outages(cluster: &Cluster, killed_at: Instant) -> Vec<(SocketAddr, Duration)>
             let phone = Phone::new(stranger(place), &number, "", 440);
             // An impatient caller: dials again every 200 ms until one call is answered.
             let mut calls: Vec<Call> = Vec::new();
-            let answered = within_time(SOON, || {
+            let answered = within_time(DEADLINE, || {
                 if calls
                     .last()
                     .is_none_or(|c| c.view().began.elapsed() >= Duration::from_millis(200))
@@ -178,7 +176,7 @@ fn outages(cluster: &Cluster, killed_at: Instant) -> Vec<(SocketAddr, Duration)>
             });
             (
                 address,
-                answered.map_or(SOON, |at| at.saturating_duration_since(killed_at)),
+                answered.map_or(DEADLINE, |at| at.saturating_duration_since(killed_at)),
             )
         }));
     }
@@ -188,24 +186,8 @@ fn outages(cluster: &Cluster, killed_at: Instant) -> Vec<(SocketAddr, Duration)>
         .collect()
 }
 
-pub(super) fn outage_limit() -> Duration {
-    let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
-    let load: f64 = load
-        .split(' ')
-        .next()
-        .and_then(|text| text.parse().ok())
-        .unwrap_or(9.0);
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    if load < cores as f64 / 2.0 {
-        OUTAGE_MAX
-    } else {
-        OUTAGE_BUSY_MAX
-    }
-}
-
 /// Kills one node under load, checks all promises, and starts it again.
 fn kill_and_check(cluster: &mut Cluster, victim: u64, round: usize) {
-    let limit = outage_limit();
     let held = holders(cluster);
     let leads = cluster.leader() == victim;
     println!(
@@ -225,7 +207,7 @@ fn kill_and_check(cluster: &mut Cluster, victim: u64, round: usize) {
         .collect();
     let all: Vec<String> = callers.iter().map(|caller| caller.number.clone()).collect();
     let survivor_api = cluster.api(if victim == 1 { 2 } else { 1 });
-    eventually(SOON, "all callers wait in order", || {
+    eventually(DEADLINE, "all callers wait in order", || {
         (order_of(&queue_order(&survivor_api)?, &all) == all).then_some(())
     });
     for pair in &pairs {
@@ -234,22 +216,10 @@ fn kill_and_check(cluster: &mut Cluster, victim: u64, round: usize) {
     }
 
     let killed_at = cluster.kill(victim);
-    let outages = outages(cluster, killed_at);
-    for (address, outage) in &outages {
-        println!(
-            "  {address} took a new call {} ms after the kill",
-            outage.as_millis()
-        );
+    for (address, outage) in outages(cluster, killed_at) {
+        assert!(outage < DEADLINE, "{address} takes no new call");
+        latency::record(&format!("  {address} takes a new call"), outage, OUTAGE_MAX);
     }
-    let worst = outages
-        .iter()
-        .map(|(_, outage)| *outage)
-        .max()
-        .expect("six addresses");
-    assert!(
-        worst <= limit,
-        "an address was out for {worst:?}, allowed {limit:?}"
-    );
 
     check_audio(&pairs, victim, killed_at);
     check_taken_over(&pairs, victim);
@@ -266,7 +236,7 @@ fn kill_and_check(cluster: &mut Cluster, victim: u64, round: usize) {
         caller.call.audio().forget();
         caller
             .call
-            .wait(SOON, |_| caller.call.audio().hears(MUSIC_HZ))
+            .wait(DEADLINE, |_| caller.call.audio().hears(MUSIC_HZ))
             .unwrap_or_else(|| panic!("{} hears no music", caller.number));
     }
     println!(
@@ -293,7 +263,7 @@ fn kill_and_check(cluster: &mut Cluster, victim: u64, round: usize) {
     for caller in &callers {
         caller.call.hang_up();
     }
-    eventually(SOON, "the queue is empty again", || {
+    eventually(DEADLINE, "the queue is empty again", || {
         queue_order(&survivor_api)?.is_empty().then_some(())
     });
     check_records(&survivor_api, &pairs, &callers, round);
@@ -344,7 +314,7 @@ fn check_taken_over(pairs: &[Pair], victim: u64) {
                 counts.gap_max.as_millis()
             );
             call.audio().forget();
-            call.wait(SOON, |_| call.audio().hears(hz))
+            call.wait(DEADLINE, |_| call.audio().hears(hz))
                 .unwrap_or_else(|| panic!("the {end} of {} hears nothing", pair.number));
             assert!(call.view().ended.is_none(), "{}", pair.number);
         }
@@ -354,7 +324,7 @@ fn check_taken_over(pairs: &[Pair], victim: u64) {
         assert_eq!(pair.other.resume(), Some(200), "the called resumes");
         for (end, call, hz) in ends {
             call.audio().forget();
-            call.wait(SOON, |_| call.audio().hears(hz))
+            call.wait(DEADLINE, |_| call.audio().hears(hz))
                 .unwrap_or_else(|| panic!("the {end} hears nothing after the hold"));
         }
     }
@@ -365,7 +335,7 @@ fn check_records(api: &Api, pairs: &[Pair], callers: &[Waiting], round: usize) {
     let talked = pairs.iter().map(|pair| (&pair.number, "answered"));
     let waited = callers.iter().map(|caller| (&caller.number, "abandoned"));
     for (number, disposition) in talked.chain(waited) {
-        let rows: Vec<Value> = eventually(SOON, &format!("{number} has its record"), || {
+        let rows: Vec<Value> = eventually(DEADLINE, &format!("{number} has its record"), || {
             let rows = api.cdrs()?;
             let own: Vec<Value> = rows
                 .into_iter()
@@ -404,12 +374,14 @@ fn check_registrations(cluster: &Cluster, api: &Api, pairs: &[Pair]) {
         });
         let call = caller.call(cluster.service(0), &pair.number);
         assert!(
-            call.answered(SOON),
+            call.answered(DEADLINE),
             "{} cannot be called: {:?}",
             pair.number,
             call.view()
         );
-        phone.incoming(before, SOON).expect("it was answered there");
+        phone
+            .incoming(before, DEADLINE)
+            .expect("it was answered there");
         call.hang_up();
     }
     println!(
@@ -501,9 +473,14 @@ fn the_demo_ends_in_time_and_resumes_where_it_was() {
     let mut cluster = Cluster::start("basic.toml");
     let phone = Phone::new(local(79), "1003", &cluster.password("1003"), 440);
     assert_eq!(phone.register(cluster.service(0), 600), Some(200));
-    let (code, took) = cluster.stop();
-    assert_eq!(code, Some(0), "SIGTERM ends the demo with 0");
-    assert!(took <= Duration::from_secs(10), "it took {took:?}");
+    let began = Instant::now();
+    assert_eq!(cluster.stop(), Some(0), "SIGTERM ends the demo with 0");
+    // The interface promises this, and the demo kills its nodes after 8 s.
+    assert!(
+        began.elapsed() <= Duration::from_secs(10),
+        "{:?}",
+        began.elapsed()
+    );
     for number in 1..=3 {
         let log = cluster.log(number);
         let ending = log

@@ -1,12 +1,12 @@
 //! Night mode, parking lots, dial patterns, the echo test and a moderated, recorded room on a real cluster.
 
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
-use strowger_tests::lamp::{Lamp, Light};
 use strowger_tests::phone::Login;
-use strowger_tests::poll::eventually;
+use strowger_tests::phone::lamp::{Lamp, Light};
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::mixes::{all_hear, hears_only};
-use crate::pbx_features::{SOON, assert_hears, carrier, cli, phone};
+use crate::pbx_features::{assert_hears, carrier, cli, phone};
 
 const SITE: &str = r#"
 [[hours]]
@@ -59,46 +59,57 @@ fn a_desk_phone_toggles_night_mode_dials_a_pattern_and_parks() {
         carrier(),
     );
     cli(&cluster, "hours open office --for 1h");
-    let mut night = key("*280");
-    night.shows(Light::Free, SOON).expect("open");
-    desk.call(server, "*280").ended(SOON).expect("announced");
-    night.shows(Light::Talks, SOON).expect("closed by phone");
+    let night = key("*280");
+    night.shows(Light::Free, DEADLINE).expect("open");
+    desk.call(server, "*280")
+        .ended(DEADLINE)
+        .expect("announced");
+    night
+        .shows(Light::Talks, DEADLINE)
+        .expect("closed by phone");
     cli(&cluster, "hours open office --for 1h");
-    night.shows(Light::Free, SOON).expect("opened by the API");
+    night
+        .shows(Light::Free, DEADLINE)
+        .expect("opened by the API");
 
     assert_eq!(
         colleague
             .call(server, "95550123")
-            .ended(SOON)
+            .ended(DEADLINE)
             .expect("rejected")
             .status,
         Some(404)
     );
     assert!(cli(&cluster, "route test 1003 95550123").contains("0305550123"));
-    let mut slot = key("701");
+    let slot = key("701");
     let blind = desk.call(server, "95550123");
     assert_hears(&blind, 700);
     assert_eq!(blind.refer("700"), Some(202));
-    slot.shows(Light::Talks, SOON).expect("parked");
-    blind.ended(SOON).expect("released after the announcement");
+    slot.shows(Light::Talks, DEADLINE).expect("parked");
+    blind
+        .ended(DEADLINE)
+        .expect("released after the announcement");
 
     let attended = colleague.call(server, "701");
     assert_hears(&attended, 700);
     assert_eq!(attended.hold(), Some(200));
     let consult = colleague.call(server, "700");
-    assert!(consult.answered(SOON));
+    assert!(consult.answered(DEADLINE));
     assert_eq!(attended.refer_to(&consult), Some(202));
-    consult.ended(SOON).expect("parked again");
+    consult.ended(DEADLINE).expect("parked again");
 
     let held = desk.call(server, "701");
     assert_hears(&held, 700);
     assert_eq!((held.hold(), held.refer("700")), (Some(200), Some(202)));
-    let announcement = desk.incoming(0, SOON).expect("the parker is called");
-    announcement.ended(SOON).expect("the slot is announced");
-    let mut slot = key("701");
-    slot.shows(Light::Talks, SOON).expect("parked");
-    carrier.incoming(0, SOON).expect("it was called").hang_up();
-    slot.shows(Light::Free, SOON)
+    let announcement = desk.incoming(0, DEADLINE).expect("the parker is called");
+    announcement.ended(DEADLINE).expect("the slot is announced");
+    let slot = key("701");
+    slot.shows(Light::Talks, DEADLINE).expect("parked");
+    carrier
+        .incoming(0, DEADLINE)
+        .expect("it was called")
+        .hang_up();
+    slot.shows(Light::Free, DEADLINE)
         .expect("the caller has hung up");
 }
 
@@ -112,7 +123,7 @@ fn a_moderated_room_and_an_echo_test_survive_their_node() {
     let echo = phones[3].call(server, "*43");
     let enter = |index: usize, server, pin| {
         let call = phones[index].call(server, "7000");
-        assert!(call.answered(SOON));
+        assert!(call.answered(DEADLINE));
         call.audio().dial(pin);
         call
     };
@@ -130,10 +141,10 @@ fn a_moderated_room_and_an_echo_test_survive_their_node() {
     assert_hears(&echo, 440);
     hears_only(&moderator, &[620], &[440]);
     moderator.audio().dial("*3");
-    two.ended(SOON).expect("removed");
+    two.ended(DEADLINE).expect("removed");
     moderator.hang_up();
-    one.ended(SOON).expect("the conference ends");
-    eventually(SOON, "the recording", || {
+    one.ended(DEADLINE).expect("the conference ends");
+    eventually(DEADLINE, "the recording", || {
         cluster
             .command(&["recording", "list"])
             .1

@@ -7,13 +7,12 @@ use std::time::{Duration, Instant};
 use strowger_tests::asterisk::Asterisk;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 use strowger_tests::unpacked::Unpacked;
 
 use super::apart::hears;
 
-const SOON: Duration = Duration::from_secs(15);
 const AT_ONCE: Policy = Policy::Answer {
     after: Duration::ZERO,
     talk: None,
@@ -164,8 +163,8 @@ impl Talk {
     fn begin(from: &Phone, server: SocketAddr, number: &str, phones: &[&Phone]) -> Self {
         let before: Vec<usize> = phones.iter().map(|phone| phone.calls().len()).collect();
         let call = from.call(server, number);
-        assert!(call.answered(SOON), "{number}: {:?}", call.view());
-        let taken = eventually(SOON, "it arrived at a phone", || {
+        assert!(call.answered(DEADLINE), "{number}: {:?}", call.view());
+        let taken = eventually(DEADLINE, "it arrived at a phone", || {
             let mut new = phones.iter().zip(&before);
             new.find_map(|(phone, before)| {
                 let call = phone.calls().into_iter().nth(*before)?;
@@ -195,7 +194,10 @@ impl Talk {
 
     fn end(self) {
         self.ends[0].0.hang_up();
-        self.ends[1].0.ended(SOON).expect("the other end is told");
+        self.ends[1]
+            .0
+            .ended(DEADLINE)
+            .expect("the other end is told");
     }
 }
 
@@ -298,7 +300,7 @@ fn numbers_move_from_an_old_exchange_and_back_under_calls() {
     site.apply();
     let here = Talk::begin(at(1011), old, "4000", &agents);
     let answered = |number: u64| {
-        eventually(SOON, "the new queue has counted its callers", || {
+        eventually(DEADLINE, "the new queue has counted its callers", || {
             let figures = cluster.any_api().list("/v1/figures")?;
             (figures.first()?["answered"] == number).then_some(())
         });
@@ -314,7 +316,7 @@ fn numbers_move_from_an_old_exchange_and_back_under_calls() {
         calls.find(|call| call.view().phase == Phase::Ringing)
     };
     let waits = at(1012).call(old, "4000");
-    let offer = eventually(SOON, "an agent is rung for the next caller", rings);
+    let offer = eventually(DEADLINE, "an agent is rung for the next caller", rings);
     site.command(&["site", "rollback"]);
     offer.answer();
     answered(2);

@@ -8,12 +8,10 @@ use std::time::Duration;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::lone::{Lone, OWN};
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::{manual, programs};
 
 use super::apart::hears;
-
-const SOON: Duration = Duration::from_secs(60);
 
 /// Returns the tools' directory. Call it before the test enters its own network namespace.
 fn install() -> String {
@@ -77,11 +75,15 @@ fn generated_client_dials_transfers_and_pops() {
         succeed(&mut command(&tools, &cluster, "python", &dial)),
         "done"
     );
-    let transferred = phones[3].incoming(0, SOON).expect("the target rings");
+    let transferred = phones[3].incoming(0, DEADLINE).expect("the target rings");
     hears(&transferred, phones[1].tone_hz(), "the transferred caller");
 
     succeed(cluster.client().args(["agent", "sign-in", "a1"]));
-    assert!(phones[2].call(cluster.service(0), "4008").answered(SOON));
+    assert!(
+        phones[2]
+            .call(cluster.service(0), "4008")
+            .answered(DEADLINE)
+    );
     let pop = example("events.md", "Screen pop", "python")
         .replace("flush=True)", "flush=True); ring.agent == 'a1' and exit()");
     let popped = succeed(command(&tools, &cluster, "python", &pop).env("CURSOR", "0"));
@@ -121,7 +123,7 @@ fn certificate_passes_strict_verification() {
          http.client.HTTPSConnection('{OWN}', 8080, context=context).connect()",
         machine.path("data/ca.pem")
     );
-    let (code, _, err) = eventually(SOON, "the node listens", || {
+    let (code, _, err) = eventually(DEADLINE, "the node listens", || {
         let result = programs::run(&mut machine.command(&python, &["-c", &script]));
         (!result.2.contains("ConnectionRefusedError")).then_some(result)
     });

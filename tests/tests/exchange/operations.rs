@@ -3,14 +3,12 @@
 
 use std::fmt::Write as _;
 use std::net::IpAddr;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::{Cluster, GREETING_HZ};
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
-
-const SOON: Duration = Duration::from_secs(15);
+use strowger_tests::poll::{DEADLINE, eventually};
 
 fn local(last: u8) -> IpAddr {
     IpAddr::from([127, 0, 0, last])
@@ -31,8 +29,8 @@ fn offer(cluster: &Cluster, algorithms: &str) {
 /// Calls 4008 and hears its greeting.
 fn is_greeted(cluster: &Cluster, phone: &Phone) {
     let call = phone.call(cluster.service(4), "4008");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    call.wait(SOON, |_| call.audio().hears(GREETING_HZ))
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    call.wait(DEADLINE, |_| call.audio().hears(GREETING_HZ))
         .expect("the greeting is heard");
     call.hang_up();
 }
@@ -53,11 +51,11 @@ fn phones_authenticate_with_the_algorithms_of_the_site() {
     });
     baresip.dial(&format!("sip:4008@{}", cluster.service(0).ip()));
     assert!(
-        baresip.wait_for("CALL_ESTABLISHED", SOON),
+        baresip.wait_for("CALL_ESTABLISHED", DEADLINE),
         "{:?}",
         baresip.events()
     );
-    eventually(SOON, "baresip hears the greeting", || {
+    eventually(DEADLINE, "baresip hears the greeting", || {
         (baresip.tenths_of(GREETING_HZ) >= 5).then_some(())
     });
     baresip.hang_up();
@@ -68,16 +66,18 @@ fn phones_authenticate_with_the_algorithms_of_the_site() {
     old.speak_md5_only();
     let registers = |phone: &Phone| phone.register(cluster.service(2), 120);
     offer(&cluster, "\"SHA-256\", \"MD5\"");
-    eventually(SOON, "the phone answers SHA-256, the first offered", || {
-        (registers(&new) == Some(200)).then_some(())
-    });
+    eventually(
+        DEADLINE,
+        "the phone answers SHA-256, the first offered",
+        || (registers(&new) == Some(200)).then_some(()),
+    );
     assert_eq!(registers(&old), Some(200), "MD5, the second offered");
     is_greeted(&cluster, &new);
     is_greeted(&cluster, &old);
     println!("SHA-256, MD5: phones that speak either register and call");
 
     offer(&cluster, "\"SHA-256\"");
-    eventually(SOON, "MD5 is offered no more", || {
+    eventually(DEADLINE, "MD5 is offered no more", || {
         // The phone gets no challenge that it can answer, and gives up without a final status.
         registers(&old).is_none().then_some(())
     });
@@ -125,7 +125,7 @@ fn imports_settings_and_removal_of_a_node() {
         let held = cluster.sip().iter().copied();
         held.into_iter().find(|one| cluster.holder(*one) == node)
     };
-    let at_two = eventually(SOON, "node 2 holds an address again", || held(2));
+    let at_two = eventually(DEADLINE, "node 2 holds an address again", || held(2));
     let phone = Phone::new(local(83), "29999", "secret-9999", 440);
     assert_eq!(
         phone.register(at_two, 120),
@@ -135,7 +135,7 @@ fn imports_settings_and_removal_of_a_node() {
     println!("29999 registers at the restarted node, with another site in force");
 
     let watcher = Phone::new(local(84), "watch", "", 440);
-    let at_three = eventually(SOON, "node 3 holds an address", || held(3));
+    let at_three = eventually(DEADLINE, "node 3 holds an address", || held(3));
     let limited = |cluster: &Cluster| {
         let labels = [("protocol", "sip"), ("cause", "rate_limited")];
         let api = cluster.api(3);
@@ -155,12 +155,12 @@ fn imports_settings_and_removal_of_a_node() {
     assert!(err.contains("SW0103") && err.contains(wrong[0].0), "{err}");
     println!("{}", err.trim());
     cluster.restart_with(3, &[("STROWGER__LIMITS__PER_SOURCE_RPS", "1")]);
-    let at_three = eventually(SOON, "node 3 holds an address again", || {
+    let at_three = eventually(DEADLINE, "node 3 holds an address again", || {
         let mut held = cluster.sip().iter().copied();
         held.find(|one| cluster.holder(*one) == 3)
     });
     let socket = std::net::UdpSocket::bind("127.0.0.84:0").expect("a free port");
-    eventually(SOON, "the running daemon keeps to the variable", || {
+    eventually(DEADLINE, "the running daemon keeps to the variable", || {
         // The holder of an address may still be about to bind it.
         for _ in 0..20 {
             socket
@@ -171,7 +171,7 @@ fn imports_settings_and_removal_of_a_node() {
     });
 
     cluster.end(3);
-    eventually(SOON, "node 3 is known to be down", || {
+    eventually(DEADLINE, "node 3 is known to be down", || {
         let nodes = cluster.api(1).list("/v1/nodes")?;
         let down = |node: &serde_json::Value| node["id"] == "node_3" && node["state"] == "down";
         nodes.iter().any(down).then_some(())

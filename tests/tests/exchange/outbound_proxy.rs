@@ -1,20 +1,17 @@
 //! A trunk that registers at Asterisk through Kamailio as its outbound proxy. Kamailio also decodes our HEP packets.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use strowger_tests::asterisk::Asterisk;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::kamailio::Kamailio;
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs::fixture;
 use strowger_tests::unpacked::Unpacked;
 
 use super::apart::{answers, hears};
 use super::carrier_interop::{account, prints, start};
-
-const SOON: Duration = Duration::from_secs(30);
 
 const DIALPLAN: &str = "[from-customer]\nexten => _X.,1,Dial(PJSIP/desk)\n\
                         [from-desk]\nexten => _X.,1,Dial(PJSIP/${EXTEN}@co1)\n";
@@ -43,10 +40,13 @@ fn registration(proxy: &Kamailio) -> Option<(SocketAddr, usize)> {
 fn connect(from: &Phone, (server, number): (SocketAddr, &str), to: &Phone) -> [(Call, u32); 2] {
     let before = to.calls().len();
     let call = from.call(server, number);
-    assert!(call.answered(SOON), "{number}: {:?}", call.view());
+    assert!(call.answered(DEADLINE), "{number}: {:?}", call.view());
     [
         (call, to.tone_hz()),
-        (to.incoming(before, SOON).expect("it rang"), from.tone_hz()),
+        (
+            to.incoming(before, DEADLINE).expect("it rang"),
+            from.tone_hz(),
+        ),
     ]
 }
 
@@ -56,7 +56,7 @@ fn talk_and_hang_up(ends: &[(Call, u32); 2], leaver: usize) {
         hears(call, *tone, "audio in both directions");
     }
     ends[leaver].0.hang_up();
-    ends[1 - leaver].0.ended(SOON).expect("the BYE arrives");
+    ends[1 - leaver].0.ended(DEADLINE).expect("the BYE arrives");
 }
 
 fn calls_across_a_node_kill(transport: &str) {
@@ -79,7 +79,7 @@ fn calls_across_a_node_kill(transport: &str) {
     let desk = Phone::at(([127, 0, 0, 86], 5_060).into(), "030123450", "", 620);
     answers(&desk);
     answers(&phone);
-    let (service, count) = eventually(2 * SOON, "the trunk registers", || registration(&proxy));
+    let (service, count) = eventually(DEADLINE, "the trunk registers", || registration(&proxy));
     prints(&cluster, "trunk list", " up ");
     let trace = prints(
         &cluster,
@@ -104,9 +104,11 @@ fn calls_across_a_node_kill(transport: &str) {
     };
     let established = [both_ways(), both_ways()];
     cluster.kill(cluster.holder(service));
-    eventually(SOON, "the new holder registers the same address", || {
-        registration(&proxy).filter(|now| now.0 == service && now.1 > count)
-    });
+    eventually(
+        DEADLINE,
+        "the new holder registers the same address",
+        || registration(&proxy).filter(|now| now.0 == service && now.1 > count),
+    );
     for (leaver, calls) in established.iter().enumerate() {
         calls.iter().for_each(|ends| talk_and_hang_up(ends, leaver));
     }
@@ -156,14 +158,14 @@ fn kamailio_decodes_hep_packets() {
         440,
     );
     let (own, service) = (phone.address(), cluster.service(0));
-    eventually(SOON, "the phone registers", || {
+    eventually(DEADLINE, "the phone registers", || {
         phone.register(service, 300).filter(|status| *status == 200)
     });
     for line in [
         format!("REGISTER from {own} auth …"),
         format!("200 from {service}"),
     ] {
-        eventually(SOON, &line, || {
+        eventually(DEADLINE, &line, || {
             collector.log().contains(&line).then_some(())
         });
     }

@@ -6,17 +6,14 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::Cluster;
-use strowger_tests::connected::ConnectedPhone;
-use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::latency;
+use strowger_tests::phone::{Phone, Policy};
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::sipp::Sipp;
-
-/// After this time things have happened, even on a busy machine.
-const SOON: Duration = Duration::from_secs(20);
 
 fn address_of(cluster: &Cluster, node: u64) -> SocketAddr {
     // A node that was restarted gets some addresses back after a while.
-    eventually(SOON, "the node holds an address", || {
+    eventually(DEADLINE, "the node holds an address", || {
         let mut held = cluster.sip().iter();
         held.find(|address| cluster.holder(**address) == node)
             .copied()
@@ -66,7 +63,7 @@ fn outlives_its_node(
         answers: true,
         ..account
     });
-    eventually(SOON, "both are registered over connections", || {
+    eventually(DEADLINE, "both are registered over connections", || {
         let rows = cluster.api(survivor).list("/v1/registrations")?;
         let wanted = format!("transport={transport}");
         let is_there = |user: &str| {
@@ -76,11 +73,11 @@ fn outlives_its_node(
         (is_there(from) && is_there(to)).then_some(())
     });
     a.dial(&format!("sip:{to}@{}", server.ip()));
-    assert!(a.wait_for("CALL_ESTABLISHED", SOON), "{:?}", a.events());
-    assert!(b.wait_for("CALL_ESTABLISHED", SOON), "{:?}", b.events());
+    assert!(a.wait_for("CALL_ESTABLISHED", DEADLINE), "{:?}", a.events());
+    assert!(b.wait_for("CALL_ESTABLISHED", DEADLINE), "{:?}", b.events());
     let hear_on = |a: &Baresip, b: &Baresip, what: &str| {
         let (heard_a, heard_b) = (a.tenths_of(620), b.tenths_of(440));
-        eventually(SOON, what, || {
+        eventually(DEADLINE, what, || {
             (a.tenths_of(620) >= heard_a + 10 && b.tenths_of(440) >= heard_b + 10).then_some(())
         });
     };
@@ -92,13 +89,13 @@ fn outlives_its_node(
     cluster.kill(victim);
     let killed_at = Instant::now();
     hear_on(&a, &b, "both hear each other after the node's death");
-    eventually(SOON, "the call has a living owner", || {
+    eventually(DEADLINE, "the call has a living owner", || {
         let calls = cluster.api(survivor).list("/v1/calls")?;
         let node = calls.first()?["node"].clone();
         (strowger_tests::cluster::node_number(&node) != Some(victim)).then_some(())
     });
     b.hold();
-    eventually(SOON, "a leg is held", || {
+    eventually(DEADLINE, "a leg is held", || {
         (held_legs(cluster, survivor)? == 1).then_some(())
     });
     println!(
@@ -106,7 +103,7 @@ fn outlives_its_node(
         killed_at.elapsed().as_millis()
     );
     b.resume();
-    eventually(SOON, "no leg is held", || {
+    eventually(DEADLINE, "no leg is held", || {
         (held_legs(cluster, survivor)? == 0).then_some(())
     });
     let (leaver, other) = if caller_leaves {
@@ -115,8 +112,12 @@ fn outlives_its_node(
         (&mut b, &mut a)
     };
     leaver.hang_up();
-    assert!(other.wait_for("CALL_CLOSED", SOON), "{:?}", other.events());
-    let rows = eventually(SOON, "there is a record", || {
+    assert!(
+        other.wait_for("CALL_CLOSED", DEADLINE),
+        "{:?}",
+        other.events()
+    );
+    let rows = eventually(DEADLINE, "there is a record", || {
         let rows = records(cluster, survivor);
         (rows.len() > before).then_some(rows)
     });
@@ -140,13 +141,15 @@ fn is_called_where_it_listens(cluster: &Cluster, node: u64, user: &str) {
     for _ in 0..2 {
         let began = Instant::now();
         let talk = caller.call(server, user);
-        assert!(talk.answered(SOON), "{:?}", talk.view());
-        let after = began.elapsed();
-        println!("  called {} ms later", after.as_millis());
+        assert!(talk.answered(DEADLINE), "{:?}", talk.view());
         // The caller does not wait until the phone has come back.
-        assert!(after < Duration::from_secs(3), "{after:?}");
+        latency::record(
+            "  the phone is called",
+            began.elapsed(),
+            Duration::from_secs(3),
+        );
         talk.hang_up();
-        eventually(SOON, "the call is over", || {
+        eventually(DEADLINE, "the call is over", || {
             let calls = cluster.api(node).list("/v1/calls")?;
             calls.is_empty().then_some(())
         });
@@ -156,7 +159,7 @@ fn is_called_where_it_listens(cluster: &Cluster, node: u64, user: &str) {
 /// A phone over TCP is called while its service address moves to another living node. It connects to that one at
 /// once, and must not be refused.
 fn is_called_while_its_address_moves(cluster: &Cluster, user: &str) {
-    eventually(SOON, "the addresses are where they stay", || {
+    eventually(DEADLINE, "the addresses are where they stay", || {
         let nodes = cluster.any_api().list("/v1/nodes")?;
         let is_fair = nodes.iter().all(|node| {
             let held = node["service_addresses"].as_array();
@@ -168,15 +171,16 @@ fn is_called_while_its_address_moves(cluster: &Cluster, user: &str) {
     let [caller, called] = [74, 75].map(|last| IpAddr::from([127, 0, 0, last]));
     let caller = Phone::new(caller, "1001", &cluster.password("1001"), 440);
     assert_eq!(caller.options(server), Some(200), "the address is served");
-    let called = ConnectedPhone::start(called, server, user, &cluster.password(user));
-    eventually(SOON, "it registers", || {
+    let called = Phone::over_tcp(called, server, user, &cluster.password(user));
+    called.set_policy(Policy::Refuse(486));
+    eventually(DEADLINE, "it registers", || {
         (called.registrations() > 0).then_some(())
     });
     let (code, _, err) = cluster.command(&["node", "drain", "1"]);
     assert_eq!(code, 0, "{err}");
     let began = Instant::now();
-    let refused = caller.call(calls_at, user).ended(SOON);
-    assert!(called.calls() > 0, "{refused:?}");
+    let refused = caller.call(calls_at, user).ended(DEADLINE);
+    assert!(!called.calls().is_empty(), "{refused:?}");
     println!("  called {} ms later", began.elapsed().as_millis());
 }
 
@@ -209,30 +213,30 @@ fn is_told_of_the_end(cluster: &mut Cluster, user: &str, at_once: bool) {
             "{user};[authentication username={user} password={secret}]"
         )])
         .key("contact", &contact.to_string())
-        .timeout(SOON);
+        .timeout(DEADLINE);
     // A node that was restarted may not have bound the address yet.
-    eventually(SOON, "it registers", || {
+    eventually(DEADLINE, "it registers", || {
         (registration.run().successful == 1).then_some(())
     });
     let called = Sipp::new("stay", contact).tcp().short_messages();
-    let called = called.timeout(SOON * 3).start();
-    eventually(SOON, "it listens", || {
+    let called = called.timeout(DEADLINE).start();
+    eventually(DEADLINE, "it listens", || {
         TcpListener::bind(contact).is_err().then_some(())
     });
     let own = IpAddr::from([127, 0, 0, 74]);
     let caller = Phone::new(own, "1001", &cluster.password("1001"), 440);
     let talk = caller.call(calls_at, user);
-    assert!(talk.answered(SOON), "{:?}", talk.view());
+    assert!(talk.answered(DEADLINE), "{:?}", talk.view());
     cluster.kill(victim);
     if !at_once {
-        eventually(SOON, "the address has moved", || {
+        eventually(DEADLINE, "the address has moved", || {
             (cluster.holder(server) != victim).then_some(())
         });
     }
     talk.hang_up();
     let hung_up = Instant::now();
     // SIPp would send its answer on the lost connection.
-    eventually(SOON, "it is told", || {
+    eventually(DEADLINE, "it is told", || {
         called.messages().contains("BYE sip:").then_some(())
     });
     println!("  told {} ms after the end", hung_up.elapsed().as_millis());

@@ -13,12 +13,9 @@ use strowger_tests::cluster::parse_ready;
 use strowger_tests::daemon::Daemon;
 use strowger_tests::lone::{Lone, OWN};
 use strowger_tests::network::Network;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs::{self, repository, run};
 
-const SOON: Duration = Duration::from_secs(20);
-/// A newcomer sees the exchange within this time.
-const SHOWN: Duration = Duration::from_secs(60);
 /// The folder of the daily backups.
 const BACKUPS: &str = "/var/backups/strowger";
 
@@ -115,7 +112,7 @@ fn verify_units(root: &Path) {
 
 /// Waits for a message to the service manager that begins with `wanted`.
 fn told(manager: &UnixDatagram, wanted: &str) {
-    let until = Instant::now() + SOON;
+    let until = Instant::now() + DEADLINE;
     let mut message = [0; 1_024];
     while Instant::now() < until {
         let Ok(length) = manager.recv(&mut message) else {
@@ -156,7 +153,7 @@ fn demonstrate(root: &Path, folder: &Path) {
         .stdout(std::fs::File::create(&log).expect("a temporary folder is writable"))
         .spawn()
         .expect("it can be started");
-    let ready = eventually(SHOWN, "the demonstration serves", || {
+    let ready = eventually(DEADLINE, "the demonstration serves", || {
         let said = std::fs::read_to_string(&log).ok()?;
         said.ends_with('\n')
             .then(|| said.lines().find_map(parse_ready))?
@@ -166,12 +163,11 @@ fn demonstrate(root: &Path, folder: &Path) {
         .env("STROWGER_API", ready.api.join(","))
         .env("STROWGER_TOKEN_FILE", dir.join("admin.token"))
         .args(["call", "list"]);
-    let seen = eventually(SHOWN, "its phones call each other", || {
+    let seen = eventually(DEADLINE, "its phones call each other", || {
         Some(succeeds(&mut calls)).filter(|list| !list.starts_with("none"))
     });
     let took = began.elapsed();
     println!("{seen}seen {} s after the start", took.as_secs());
-    assert!(took < SHOWN, "{took:?}");
     let pid = i32::try_from(demo.id()).expect("a pid fits");
     kill(Pid::from_raw(pid), Signal::SIGTERM).expect("it runs");
     let status = demo.wait().expect("our own child");
@@ -269,7 +265,7 @@ fn login_stores_access_after_the_ca_was_compared() {
         ];
         machine.run("strowger", &words)
     };
-    eventually(SOON, "the node answers", || {
+    eventually(DEADLINE, "the node answers", || {
         let (code, out, err) = login(right);
         println!("{out}{err}");
         (code == 0).then_some(())

@@ -7,11 +7,9 @@ use std::time::Duration;
 use serde_json::Value;
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::apart::{answers, hears};
-
-const SOON: Duration = Duration::from_secs(10);
 
 fn phone(cluster: &Cluster, user: &str, tone_hz: u32) -> Phone {
     let address = "127.0.0.75".parse().expect("an address");
@@ -34,8 +32,8 @@ fn talk(from: &Phone, to: &Phone, server: SocketAddr) -> [Call; 2] {
     answers(to);
     let before = to.calls().len();
     let call = from.call(server, to.user());
-    assert!(call.answered(SOON), "{:?}", call.view());
-    let other = to.incoming(before, SOON).expect("it rang there");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    let other = to.incoming(before, DEADLINE).expect("it rang there");
     hears(&call, to.tone_hz(), "the caller hears");
     [call, other]
 }
@@ -49,7 +47,7 @@ fn hear_each_other([one, two]: [&Call; 2], hz: [u32; 2]) {
 
 /// The record of the call from this phone to this number.
 fn record(cluster: &Cluster, from: &str, to: &str) -> Value {
-    eventually(SOON, "the call has a record", || {
+    eventually(DEADLINE, "the call has a record", || {
         let records = cluster.any_api().cdrs()?.into_iter();
         let mut own = records.filter(|row| row["from"] == from && row["to"] == to);
         own.next()
@@ -74,15 +72,15 @@ fn colleague_who_was_asked_gets_the_caller() {
         let [consult, asked] = talk(&called, &colleague, at);
         assert_eq!(own.refer_to(&consult), Some(202));
         hear_each_other([&call, &asked], [440, 880]);
-        consult.ended(SOON).expect("the phone is let go there");
-        own.ended(SOON).expect("and here");
+        consult.ended(DEADLINE).expect("the phone is let go there");
+        own.ended(DEADLINE).expect("and here");
         // Each of the two can still hold, resume and hang up.
         assert_eq!(asked.hold(), Some(200));
         hears(&call, MUSIC_HZ, "held by the colleague");
         assert_eq!(asked.resume(), Some(200));
         hear_each_other([&call, &asked], [440, 880]);
         asked.hang_up();
-        call.ended(SOON).expect("the caller is told");
+        call.ended(DEADLINE).expect("the caller is told");
         let one = record(&cluster, users[0], users[1]);
         let two = record(&cluster, users[1], users[2]);
         assert_eq!(two["joined"], one["call"]);
@@ -96,7 +94,7 @@ fn colleague_who_was_asked_gets_the_caller() {
     let [call, other] = talk(&asks, &called, here);
     let over = talk(&asks, &colleague, there);
     over[1].hang_up();
-    over[0].ended(SOON).expect("that talk is over");
+    over[0].ended(DEADLINE).expect("that talk is over");
     assert_eq!(call.refer_to(&over[0]), Some(202));
     hear_each_other([&call, &other], [440, 620]);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -104,24 +102,24 @@ fn colleague_who_was_asked_gets_the_caller() {
 
 #[test]
 fn colleague_rings_on_when_the_caller_is_passed_on_early() {
-    let cluster = Cluster::start("office.toml");
+    let cluster = Cluster::single("office.toml");
     let here = cluster.service(0);
     let [caller, called, colleague] =
         [("1001", 440), ("1002", 620), ("1003", 880)].map(|(user, hz)| phone(&cluster, user, hz));
     let [call, own] = talk(&caller, &called, here);
     assert_eq!(own.hold(), Some(200));
     let consult = called.call(here, "1003");
-    let rings = colleague.incoming(0, SOON).expect("it rings there");
-    let is_ringing = consult.wait(SOON, |view| view.phase == Phase::Ringing);
+    let rings = colleague.incoming(0, DEADLINE).expect("it rings there");
+    let is_ringing = consult.wait(DEADLINE, |view| view.phase == Phase::Ringing);
     is_ringing.expect("the phone that asks hears it ring");
     assert_eq!(own.refer_to(&consult), Some(202));
-    consult.ended(SOON).expect("the other call is over");
+    consult.ended(DEADLINE).expect("the other call is over");
     call.audio().forget();
     hears(&call, MUSIC_HZ, "the caller who is passed on");
     assert_eq!(rings.view().phase, Phase::Ringing);
     rings.answer();
     hear_each_other([&call, &rings], [440, 880]);
-    own.ended(SOON).expect("the phone that asked is let go");
+    own.ended(DEADLINE).expect("the phone that asked is let go");
     assert_eq!(colleague.calls().len(), 1);
 
     println!("lists name the colleague, and a transfer by command says how it ends");
@@ -142,7 +140,7 @@ fn colleague_rings_on_when_the_caller_is_passed_on_early() {
         let before = called.calls().len();
         let (exit, out, err) = std::thread::scope(|scope| {
             scope.spawn(|| {
-                let passed = called.incoming(before, SOON).expect("it rings there");
+                let passed = called.incoming(before, DEADLINE).expect("it rings there");
                 if answers {
                     passed.answer();
                 } else {
@@ -171,26 +169,26 @@ fn ringing_call_is_answered_at_another_phone() {
         .enumerate()
     {
         let call = caller.call(here, "1002");
-        let rings = called.incoming(round, SOON).expect("it rings there");
+        let rings = called.incoming(round, DEADLINE).expect("it rings there");
         // It is refused until the call has rung for a second.
-        let taker = eventually(SOON, "the call is picked up", || {
+        let taker = eventually(DEADLINE, "the call is picked up", || {
             // A key with a lamp names the dialog instead of dialling a code.
             let taker = match (code, rings.dialog()) {
                 ("", Some(dialog)) => colleague.call_for(at, "1002", &dialog),
                 _ => colleague.call(at, code),
             };
-            taker.answered(SOON).then_some(taker)
+            taker.answered(DEADLINE).then_some(taker)
         });
-        assert!(call.answered(SOON), "{code}: {:?}", call.view());
+        assert!(call.answered(DEADLINE), "{code}: {:?}", call.view());
         hear_each_other([&call, &taker], [440, 880]);
-        rings.ended(SOON).expect("the phone stops ringing");
+        rings.ended(DEADLINE).expect("the phone stops ringing");
         call.hang_up();
-        taker.ended(SOON).expect("it is told");
+        taker.ended(DEADLINE).expect("it is told");
     }
     // 1012 is in no group, and nothing rings any more.
     for (from, code) in [("1012", "*81002"), ("1004", "*8")] {
         let refused = phone(&cluster, from, 440);
-        let view = refused.call(here, code).ended(SOON);
+        let view = refused.call(here, code).ended(DEADLINE);
         let view = view.expect("it is refused");
         assert_eq!(view.status, Some(480), "{from} {code}");
     }
@@ -198,9 +196,9 @@ fn ringing_call_is_answered_at_another_phone() {
     let [call, own] = talk(&caller, &colleague, here);
     let other = phone(&cluster, "1003", 980);
     let moved = other.call_for(there, "1003", &own.dialog().expect("it stands"));
-    assert!(moved.answered(SOON), "{:?}", moved.view());
+    assert!(moved.answered(DEADLINE), "{:?}", moved.view());
     hear_each_other([&call, &moved], [440, 980]);
-    own.ended(SOON).expect("the old phone is let go");
+    own.ended(DEADLINE).expect("the old phone is let go");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -215,13 +213,14 @@ fn parked_caller_is_taken_up_by_dialling_the_place() {
     let [call, own] = talk(&caller, &called, here);
     assert_eq!(own.refer("701"), Some(202));
     hears(&call, MUSIC_HZ, "the parked caller");
-    own.ended(SOON).expect("the phone that parked is let go");
+    own.ended(DEADLINE)
+        .expect("the phone that parked is let go");
     let taker = colleague.call(there, "701");
-    assert!(taker.answered(SOON), "{:?}", taker.view());
+    assert!(taker.answered(DEADLINE), "{:?}", taker.view());
     hear_each_other([&call, &taker], [440, 880]);
 
     println!("a program parks the caller again, and nobody dials the place");
-    let id = eventually(SOON, "the call is in the list", || {
+    let id = eventually(DEADLINE, "the call is in the list", || {
         let calls = cluster.any_api().list("/v1/calls")?;
         let own = calls.into_iter().find(|row| row["from"] == "1011")?;
         own["id"].as_str().map(str::to_owned)
@@ -230,7 +229,7 @@ fn parked_caller_is_taken_up_by_dialling_the_place() {
     colleague.set_policy(Policy::Ring);
     let (code, out, err) = cluster.command(&["call", "park", &id]);
     assert_eq!((code, out.trim()), (0, "parked at 701"), "{err}");
-    taker.ended(SOON).expect("it is let go at once");
+    taker.ended(DEADLINE).expect("it is let go at once");
     hears(&call, MUSIC_HZ, "parked by command");
     let back = colleague.incoming(1, Duration::from_secs(20));
     let back = back.expect("the caller comes back to the phone that was let go");
@@ -249,18 +248,20 @@ fn parked_caller_is_taken_up_by_dialling_the_place() {
         (0, "transfer started: no answer yet"),
         "{err}"
     );
-    let passed = called.incoming(before, SOON).expect("it rings there");
+    let passed = called.incoming(before, DEADLINE).expect("it rings there");
     passed.answer();
     hear_each_other([&call, &passed], [440, 620]);
-    back.ended(SOON).expect("the first one is let go");
+    back.ended(DEADLINE).expect("the first one is let go");
 
     println!("a program parks the caller, and calls a phone that takes the caller up");
     assert_eq!(cluster.command(&["call", "park", &id]).0, 0);
-    passed.ended(SOON).expect("it is let go");
+    passed.ended(DEADLINE).expect("it is let go");
     let before = colleague.calls().len();
     let (code, _, err) = cluster.command(&["call", "dial", "1003", "701"]);
     assert_eq!(code, 0, "{err}");
-    let rung = colleague.incoming(before, SOON).expect("it rings there");
+    let rung = colleague
+        .incoming(before, DEADLINE)
+        .expect("it rings there");
     rung.answer();
     hear_each_other([&call, &rung], [440, 880]);
     assert_eq!(rung.hold(), Some(200), "its answer was acknowledged");

@@ -5,11 +5,10 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
-use strowger_tests::lamp::{Lamp, Light};
+use strowger_tests::phone::lamp::{Lamp, Light};
 use strowger_tests::phone::{Call, Login, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-pub(super) const SOON: Duration = Duration::from_secs(30);
 const ANSWER: Policy = Policy::Answer {
     after: Duration::ZERO,
     talk: None,
@@ -77,7 +76,7 @@ fn baresip(cluster: &Cluster, user: &str) -> Baresip {
         tone_hz: 880,
         answers: true,
     });
-    assert!(phone.registers(SOON), "{}", phone.log());
+    assert!(phone.registers(DEADLINE), "{}", phone.log());
     phone
 }
 
@@ -90,7 +89,7 @@ pub(super) fn cli(cluster: &Cluster, line: &str) -> String {
 pub(super) fn assert_hears(call: &Call, hz: u32) {
     call.audio().forget();
     assert!(
-        call.wait(SOON, |_| call.audio().hears(hz)).is_some(),
+        call.wait(DEADLINE, |_| call.audio().hears(hz)).is_some(),
         "{hz} Hz: {:?}",
         call.view()
     );
@@ -98,7 +97,7 @@ pub(super) fn assert_hears(call: &Call, hz: u32) {
 
 /// `strowger why` for the call with this disposition.
 fn why(cluster: &Cluster, disposition: &str) -> String {
-    let cdr = eventually(SOON, disposition, || {
+    let cdr = eventually(DEADLINE, disposition, || {
         cluster
             .any_api()
             .cdrs()?
@@ -122,35 +121,37 @@ fn blf_keys_show_parking_dnd_and_agent_state() {
             server,
         );
         assert_eq!(lamp.subscribe(number, "dialog", 600).status(), Some(200));
-        lamp.shows(Light::Free, SOON).expect(number);
+        lamp.shows(Light::Free, DEADLINE).expect(number);
         lamp
     };
     let (caller, agent) = (phone(&cluster, "1003", 440), phone(&cluster, "1001", 620));
-    let mut slot = key("701");
+    let slot = key("701");
     let call = caller.call(server, "1001");
     assert_hears(&call, 620);
     assert_eq!(
-        agent.incoming(0, SOON).expect("it rang").refer("701"),
+        agent.incoming(0, DEADLINE).expect("it rang").refer("701"),
         Some(202)
     );
-    slot.shows(Light::Talks, SOON).expect("lit while parked");
+    slot.shows(Light::Talks, DEADLINE)
+        .expect("lit while parked");
     assert_hears(&agent.call(server, "701"), 440);
-    slot.shows(Light::Free, SOON).expect("off once retrieved");
+    slot.shows(Light::Free, DEADLINE)
+        .expect("off once retrieved");
     call.hang_up();
 
     let mut keys = ["*781001", "*111001", "*131001"].map(|number| (number, key(number)));
     for light in [Light::Talks, Light::Free] {
         for (number, lamp) in &mut keys {
             let press = agent.call(server, number);
-            assert!(press.answered(SOON), "{number}");
+            assert!(press.answered(DEADLINE), "{number}");
             press.hang_up();
-            lamp.shows(light, SOON).expect(number);
+            lamp.shows(light, DEADLINE).expect(number);
         }
         keys.reverse();
     }
     let foreign = caller
         .call(server, "*781001")
-        .ended(SOON)
+        .ended(DEADLINE)
         .expect("rejected");
     assert_eq!(foreign.status, Some(404));
 }
@@ -165,8 +166,8 @@ fn intercom_is_two_way_and_a_page_survives_its_node() {
     assert_hears(&intercom, 700);
     intercom.hang_up();
     let page = pager.call(server, "650");
-    let paged = desk.incoming(0, SOON).expect("paged");
-    for call in [&paged, &office.incoming(0, SOON).expect("called")] {
+    let paged = desk.incoming(0, DEADLINE).expect("paged");
+    for call in [&paged, &office.incoming(0, DEADLINE).expect("called")] {
         let invite = call.peer_message();
         for (header, value) in [
             ("Call-Info", "answer-after=0"),
@@ -182,7 +183,7 @@ fn intercom_is_two_way_and_a_page_survives_its_node() {
         }
     }
     assert_hears(&paged, 440);
-    eventually(SOON, "Baresip plays the page", || {
+    eventually(DEADLINE, "Baresip plays the page", || {
         (speaker.tenths_of(440) >= 10).then_some(())
     });
     assert!(!page.audio().hears(620) && !paged.audio().hears(880));
@@ -190,7 +191,7 @@ fn intercom_is_two_way_and_a_page_survives_its_node() {
     cluster.kill(owner);
     assert_hears(&paged, 440);
     page.hang_up();
-    paged.ended(SOON).expect("the page ends");
+    paged.ended(DEADLINE).expect("the page ends");
 }
 
 #[test]
@@ -200,7 +201,7 @@ fn emergency_calls_override_blocklist_and_duration_and_need_no_quorum() {
     assert!(cli(&cluster, "blocklist add 030555* anonymous").contains("+4930555*"));
     assert_eq!(
         psap.call(server, "4008")
-            .ended(SOON)
+            .ended(DEADLINE)
             .expect("rejected")
             .status,
         Some(603)
@@ -210,12 +211,12 @@ fn emergency_calls_override_blocklist_and_duration_and_need_no_quorum() {
     let emergency = depot.call(server, "112");
     assert_hears(&emergency, 700);
     assert_eq!(
-        psap.incoming(1, SOON).expect("it rang").view().peer,
+        psap.incoming(1, DEADLINE).expect("it rang").view().peer,
         "+4940555099"
     );
     let mut other = baresip(&cluster, "1005");
     other.dial("1030");
-    assert!(other.wait_for("CALL_CLOSED", SOON));
+    assert!(other.wait_for("CALL_CLOSED", DEADLINE));
     assert!(why(&cluster, "answered").contains("maximum call duration"));
     assert_hears(&emergency, 700);
     emergency.hang_up();
@@ -227,7 +228,7 @@ fn emergency_calls_override_blocklist_and_duration_and_need_no_quorum() {
     for node in (1..=3).filter(|node| *node != survivor) {
         cluster.kill(node);
     }
-    eventually(SOON, "quorum is lost", || {
+    eventually(DEADLINE, "quorum is lost", || {
         cluster
             .api(survivor)
             .list("/v1/alarms")?
@@ -236,7 +237,7 @@ fn emergency_calls_override_blocklist_and_duration_and_need_no_quorum() {
     });
     assert_hears(&depot.call(server, "112"), 700);
     assert_eq!(
-        psap.incoming(3, SOON).expect("it rang").view().peer,
+        psap.incoming(3, DEADLINE).expect("it rang").view().peer,
         "+4940555099"
     );
     assert_hears(&psap.call(server, "+4940555099"), 440);
@@ -299,12 +300,12 @@ fn an_outage_notice_survives_its_node_and_the_caller_is_called_back() {
     assert_hears(&call, MUSIC_HZ);
     let owner = cluster.holder(server);
     cluster.kill(owner);
-    eventually(SOON, "the callback is taken", || {
+    eventually(DEADLINE, "the callback is taken", || {
         call.audio().dial("1");
         call.ended(Duration::from_secs(1))
     });
     assert!(why(&cluster, "callback_taken").contains("outage notice"));
     assert_scope_holds(&cluster);
     cli(&cluster, "outage end");
-    assert_hears(&customer.incoming(1, SOON).expect("called back"), 880);
+    assert_hears(&customer.incoming(1, DEADLINE).expect("called back"), 880);
 }

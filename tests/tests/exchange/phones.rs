@@ -7,9 +7,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
-
-const SOON: Duration = Duration::from_secs(10);
+use strowger_tests::poll::{DEADLINE, eventually};
 
 /// Three agents, two of whom have the language skill that the queue requires.
 fn start() -> Cluster {
@@ -37,7 +35,7 @@ fn agent(cluster: &Cluster, id: &str) -> Option<Value> {
 }
 
 fn wait_state(cluster: &Cluster, id: &str, state: &str) -> Value {
-    eventually(SOON, &format!("{id} is {state}"), || {
+    eventually(DEADLINE, &format!("{id} is {state}"), || {
         agent(cluster, id).filter(|agent| agent["state"] == state)
     })
 }
@@ -78,8 +76,8 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
     println!("the reason shown: {}", shown["reason"]);
     let caller = Phone::new(address, "5550005", "", 440);
     let call = caller.call(cluster.service(4), "4008");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    call.wait(SOON, |_| call.audio().hears(MUSIC_HZ))
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ))
         .expect("the caller waits");
     std::thread::sleep(Duration::from_secs(1));
     let offers = || {
@@ -92,7 +90,9 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
 
     // The second agent signs in and is paused: suitable, but not available.
     command(&cluster, &["agent", "sign-in", "a2"]);
-    let rung = phones[1].incoming(0, SOON).expect("the next is offered");
+    let rung = phones[1]
+        .incoming(0, DEADLINE)
+        .expect("the next is offered");
     wait_state(&cluster, "a2", "offered");
     rung.hang_up();
     command(&cluster, &["agent", "pause", "a2"]);
@@ -100,11 +100,13 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
 
     phones[0].set_policy(Policy::Ring);
     let speaks = Instant::now();
-    let offer = phones[0].incoming(0, SOON).expect("offered to him at once");
+    let offer = phones[0]
+        .incoming(0, DEADLINE)
+        .expect("offered to him at once");
     println!("it answers again: offered after {:?}", speaks.elapsed());
     offer.answer();
     offer
-        .wait(SOON, |_| offer.audio().hears(440))
+        .wait(DEADLINE, |_| offer.audio().hears(440))
         .expect("the agent hears the caller");
     wait_state(&cluster, "a1", "talking");
 
@@ -144,8 +146,8 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
         assert!(text.contains(word), "{word}: {text}");
     }
     call.hang_up();
-    offer.ended(SOON).expect("the agent's leg ends too");
-    eventually(SOON, "the call has its record", || {
+    offer.ended(DEADLINE).expect("the agent's leg ends too");
+    eventually(DEADLINE, "the call has its record", || {
         let records = cluster.any_api().cdrs()?;
         records.iter().any(|one| one["call"] == id).then_some(())
     });

@@ -4,14 +4,12 @@
 use std::fs::OpenOptions;
 use std::io::{Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpStream};
-use std::time::Duration;
 
 use socket2::{Domain, Socket, Type};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Login, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(15);
 /// Where phones fetch their settings unless the node file says otherwise.
 const PORT: u16 = 8088;
 const FILE: &str = "/001565abcdef.cfg";
@@ -29,9 +27,9 @@ fn fetch(from: IpAddr, service: SocketAddr, path: &str) -> Option<(u16, String)>
         .bind(&source.into())
         .expect("an address of this machine");
     let address = SocketAddr::new(service.ip(), PORT);
-    socket.connect_timeout(&address.into(), SOON).ok()?;
+    socket.connect_timeout(&address.into(), DEADLINE).ok()?;
     let mut stream = TcpStream::from(socket);
-    stream.set_read_timeout(Some(SOON)).expect("a time");
+    stream.set_read_timeout(Some(DEADLINE)).expect("a time");
     let request = format!("GET {path} HTTP/1.1\r\nHost: {address}\r\n\r\n");
     stream.write_all(request.as_bytes()).ok()?;
     let mut answer = String::new();
@@ -65,7 +63,7 @@ fn a_new_phone_sets_itself_up_at_any_node() {
     let mut others = cluster.sip().iter().copied();
     let second = others.find(|one| cluster.holder(*one) != holder);
     let second = second.expect("the nodes share the addresses");
-    let unknown = eventually(SOON, "phones are served", || fetch(desk, first, FILE));
+    let unknown = eventually(DEADLINE, "phones are served", || fetch(desk, first, FILE));
     assert_eq!(unknown.0, 404);
 
     let words = [
@@ -83,11 +81,13 @@ fn a_new_phone_sets_itself_up_at_any_node() {
         "{out}"
     );
     for service in [first, second] {
-        let refused = eventually(SOON, "that node answers", || fetch(outside, service, FILE));
+        let refused = eventually(DEADLINE, "that node answers", || {
+            fetch(outside, service, FILE)
+        });
         assert_eq!(refused.0, 403, "another network");
     }
     let get = |from, service| {
-        eventually(SOON, "the phone is known there", || {
+        eventually(DEADLINE, "the phone is known there", || {
             let (status, file) = fetch(from, service, FILE)?;
             (status == 200).then_some(file)
         })
@@ -123,7 +123,7 @@ fn a_new_phone_sets_itself_up_at_any_node() {
     );
 
     cluster.kill(holder);
-    let file = eventually(SOON, "another node serves the address", || {
+    let file = eventually(DEADLINE, "another node serves the address", || {
         fetch(other, first, FILE).filter(|(status, _)| *status == 200)
     });
     assert_eq!(setting(&file.1, "account.1.auth_name"), Some(login));
@@ -131,7 +131,7 @@ fn a_new_phone_sets_itself_up_at_any_node() {
 
     let (code, _, err) = cluster.command(&["phone", "remove", "001565abcdef"]);
     assert_eq!(code, 0, "{err}");
-    eventually(SOON, "the login of a removed phone ends", || {
+    eventually(DEADLINE, "the login of a removed phone ends", || {
         (phone.register(second, 120) == Some(401)).then_some(())
     });
     assert_eq!(older.register(second, 120), Some(200));

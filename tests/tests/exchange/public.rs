@@ -6,14 +6,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use strowger_tests::carrier::Carrier;
 use strowger_tests::cluster::Cluster;
+use strowger_tests::phone::carrier::Carrier;
 use strowger_tests::phone::message::Message;
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::tone;
 
-const SOON: Duration = Duration::from_secs(20);
 /// The RTP ports of the second of six service addresses.
 const SECOND_PART: std::ops::Range<u16> = 21_666..23_332;
 /// The tones of the key 5.
@@ -98,30 +97,32 @@ fn carrier_outside_knows_only_the_public_address() {
             talk: None,
         });
     }
-    let contact = eventually(SOON, "a contact is registered", || telco.contacts().pop());
+    let contact = eventually(DEADLINE, "a contact is registered", || {
+        telco.contacts().pop()
+    });
     assert!(contact.contains("@127.0.0.99:506"), "{contact}");
 
     // A call from outside, over the first port.
     let _router = Forward::start(public(5_060), cluster.service(0), peer.ip());
     let call = far.call(public(5_060), "1001");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     let answer = call.peer_message();
     assert_eq!(header(&answer, "Contact"), "<sip:127.0.0.99:5060>");
     let audio = call.view().peer_audio.expect("described");
     assert_eq!(audio.ip(), public(0).ip());
     call.hang_up();
-    let inner = phone.incoming(0, SOON).expect("it was called");
-    assert!(inner.ended(SOON).is_some(), "the BYE comes through");
+    let inner = phone.incoming(0, DEADLINE).expect("it was called");
+    assert!(inner.ended(DEADLINE).is_some(), "the BYE comes through");
 
     // A call to the outside, from the second service address.
     let server = cluster.service(1);
     let call = phone.call(server, "030123450");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     let inside = call.view().peer_audio.expect("described");
     assert_eq!(inside.ip(), server.ip());
     let own = format!("<sip:{server}>");
     assert_eq!(header(&call.peer_message(), "Contact"), own);
-    let outer = far.incoming(1, SOON).expect("it was called");
+    let outer = far.incoming(1, DEADLINE).expect("it was called");
     let invite = outer.peer_message();
     let via = header(&invite, "Via");
     assert!(via.starts_with("SIP/2.0/UDP 127.0.0.99:5061;"), "{via}");
@@ -139,13 +140,13 @@ fn carrier_outside_knows_only_the_public_address() {
     let both_hear = |what: &str| {
         call.audio().forget();
         outer.audio().forget();
-        eventually(SOON, what, || {
+        eventually(DEADLINE, what, || {
             (call.audio().hears(620) && outer.audio().hears(440)).then_some(())
         });
     };
     both_hear("both hear each other");
     call.audio().dial("5");
-    eventually(SOON, "the key arrives as tones", || {
+    eventually(DEADLINE, "the key arrives as tones", || {
         hears(&outer, FIVE_HZ).then_some(())
     });
 
@@ -155,6 +156,6 @@ fn carrier_outside_knows_only_the_public_address() {
     both_hear("both hear each other over another node");
     assert_eq!(far.changes_seen(), 0);
     call.hang_up();
-    assert!(outer.ended(SOON).is_some(), "the far end is told");
+    assert!(outer.ended(DEADLINE).is_some(), "the far end is told");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -5,20 +5,20 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
+use strowger_tests::latency;
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::alarms::{is_over, stands};
 use super::apart::{answers, hears};
 
-const SOON: Duration = Duration::from_secs(15);
 /// The exchange promises three seconds. A busy test machine may take longer, but more than this is a
 /// fault.
 const BROKEN: Duration = Duration::from_secs(6);
 
 /// The record of the latest call from this number, once there are so many.
 fn record(cluster: &Cluster, from: &str, count: usize) -> Value {
-    eventually(SOON, "the call has a record", || {
+    eventually(DEADLINE, "the call has a record", || {
         let mut records = cluster.any_api().cdrs()?;
         records.retain(|row| row["from"] == from);
         (records.len() == count).then(|| records.pop())?
@@ -41,10 +41,10 @@ fn unheard(cluster: &Cluster, (caller, called): (&Phone, &Phone), before: usize)
     called.set_policy(Policy::Ring);
     let call = caller.call(cluster.service(0), called.user());
     call.audio().set_muted(true);
-    let other = called.incoming(before, SOON).expect("it rings there");
+    let other = called.incoming(before, DEADLINE).expect("it rings there");
     other.audio().set_muted(true);
     other.answer();
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     call
 }
 
@@ -62,8 +62,8 @@ fn party_who_is_not_heard_is_told_at_every_node() {
     let (caller, called) = (phone("1001", 440), phone("1002", 620));
     answers(&called);
     let call = caller.call(cluster.service(0), "1002");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    let other = called.incoming(0, SOON).expect("it rang there");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    let other = called.incoming(0, DEADLINE).expect("it rang there");
     hears(&call, 620, "the caller hears");
     hears(&other, 440, "the called hears");
 
@@ -71,13 +71,12 @@ fn party_who_is_not_heard_is_told_at_every_node() {
     other.audio().set_muted(true);
     let began = Instant::now();
     for api in cluster.apis() {
-        eventually(SOON, "the call is marked", || {
+        eventually(DEADLINE, "the call is marked", || {
             let calls = api.list("/v1/calls")?;
             (calls.first()?["no_sound_from"] == json!(["1002"])).then_some(())
         });
     }
-    println!("every node shows it after {:?}", began.elapsed());
-    assert!(began.elapsed() < BROKEN);
+    latency::record("every node shows it", began.elapsed(), BROKEN);
     let alarm = stands(&cluster, 2, "SW0636");
     let what = alarm["what"].as_str().unwrap_or_default();
     assert!(

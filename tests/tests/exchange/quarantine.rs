@@ -1,20 +1,17 @@
 //! A command that panics is quarantined on all nodes, and a node that panics alone is fenced.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(20);
 /// Only a debug build of the daemon reads it.
 const PANIC_POINT: &str = "STROWGER_PANIC_POINT";
 const SIGN_IN: &str = "command Act.SignIn";
 
 /// Waits until a node shows this many alarms with a code.
 fn alarms(cluster: &Cluster, node: u64, code: &str, count: usize) -> Vec<Value> {
-    eventually(SOON, code, || {
+    eventually(DEADLINE, code, || {
         let mut alarms = cluster.api(node).list("/v1/alarms")?;
         alarms.retain(|alarm| alarm["code"] == code);
         (alarms.len() == count).then_some(alarms)
@@ -27,7 +24,7 @@ fn a_panic_is_quarantined_and_a_lone_one_fences_its_node() {
         Cluster::start_in("basic.toml", |_| vec![(PANIC_POINT.into(), SIGN_IN.into())]);
     let caller = Phone::new([127, 0, 0, 76].into(), "5550001", "", 440);
     let call = caller.call(cluster.service(0), "4008");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
 
     let (code, _, error) = cluster.command(&["agent", "sign-in", "a1"]);
     assert!(code != 0 && error.contains("SW0455"), "{code}: {error}");
@@ -60,14 +57,14 @@ fn a_panic_is_quarantined_and_a_lone_one_fences_its_node() {
         alarm.to_string().contains(&format!("node_{lone}")),
         "{alarm}"
     );
-    eventually(SOON, "the fenced node exits", || {
+    eventually(DEADLINE, "the fenced node exits", || {
         cluster.api(lone).get("/health/live").err()
     });
     alarms(&cluster, healthy, "SW0455", 0);
 
     assert!(call.view().ended.is_none(), "{:?}", call.view());
     call.hang_up();
-    eventually(SOON, "the call's CDR", || {
+    eventually(DEADLINE, "the call's CDR", || {
         cluster.api(healthy).cdrs()?.pop()
     });
 }

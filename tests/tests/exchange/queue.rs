@@ -8,11 +8,10 @@ use serde_json::Value;
 use strowger_tests::api::Api;
 use strowger_tests::cluster::{Cluster, GREETING_HZ, MUSIC_HZ};
 use strowger_tests::phone::{Phase, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::sipp::Sipp;
 use strowger_tests::terminal::Terminal;
 
-const SOON: Duration = Duration::from_secs(10);
 /// The callers in the second test.
 const CALLERS: usize = 50;
 
@@ -25,7 +24,7 @@ fn agent_state(api: &Api, id: &str) -> Option<String> {
 }
 
 fn wait_state(api: &Api, id: &str, state: &str) {
-    eventually(SOON, &format!("{id} is {state}"), || {
+    eventually(DEADLINE, &format!("{id} is {state}"), || {
         (agent_state(api, id).as_deref() == Some(state)).then_some(())
     });
 }
@@ -33,19 +32,19 @@ fn wait_state(api: &Api, id: &str, state: &str) {
 /// Dials a feature code, and hangs up as soon as its tone comes.
 fn feature_code(phone: &Phone, server: SocketAddr, code: &str) {
     let call = phone.call(server, code);
-    assert!(call.answered(SOON), "{code}: {:?}", call.view());
-    call.wait(SOON, |_| call.audio().counts().received > 0)
+    assert!(call.answered(DEADLINE), "{code}: {:?}", call.view());
+    call.wait(DEADLINE, |_| call.audio().counts().received > 0)
         .expect("it is confirmed by a tone");
     call.hang_up();
-    call.ended(SOON).expect("the call ends");
+    call.ended(DEADLINE).expect("the call ends");
 }
 
 /// Dials a feature code, and hears all of the confirmation until the exchange's BYE.
 fn whole_confirmation(phone: &Phone, server: SocketAddr, code: &str) {
     let call = phone.call(server, code);
-    assert!(call.answered(SOON), "{code}: {:?}", call.view());
+    assert!(call.answered(DEADLINE), "{code}: {:?}", call.view());
     assert!(
-        call.ended(SOON)
+        call.ended(DEADLINE)
             .expect("the exchange hangs up")
             .ended_by_peer,
         "{code}"
@@ -69,39 +68,39 @@ fn one_caller_and_two_agents_through_everything() {
 
     println!("the caller is greeted and waits with music");
     let call = caller.call(cluster.service(3), "4008");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    call.wait(SOON, |_| call.audio().hears(GREETING_HZ))
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    call.wait(DEADLINE, |_| call.audio().hears(GREETING_HZ))
         .expect("the greeting is heard");
-    call.wait(SOON, |_| call.audio().hears(MUSIC_HZ))
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ))
         .expect("the music is heard");
-    eventually(SOON, "the caller is counted as waiting", || {
+    eventually(DEADLINE, "the caller is counted as waiting", || {
         let queues = api.list("/v1/queues")?;
         (queues.first()?["waiting"] == 1).then_some(())
     });
 
     println!("the agent signs in and misses the offer: the caller keeps its place");
     whole_confirmation(&agent, cluster.service(0), "*11");
-    let offer = agent.incoming(1, SOON).expect("the call is offered");
+    let offer = agent.incoming(1, DEADLINE).expect("the call is offered");
     wait_state(&api, "a1", "offered");
-    offer.ended(SOON).expect("the offer ends after ring_s");
+    offer.ended(DEADLINE).expect("the offer ends after ring_s");
     assert_eq!(call.view().phase, Phase::Up, "the caller is still there");
-    call.wait(SOON, |_| call.audio().hears(MUSIC_HZ))
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ))
         .expect("with music");
 
     println!("the next agent gets the caller and answers: bridged at once");
     feature_code(&second, cluster.service(1), "*11");
     let offer = second
-        .incoming(1, SOON)
+        .incoming(1, DEADLINE)
         .expect("offered to the other agent");
     offer.answer();
     offer
-        .wait(SOON, |_| offer.audio().hears(440))
+        .wait(DEADLINE, |_| offer.audio().hears(440))
         .expect("the agent hears the caller");
-    call.wait(SOON, |_| call.audio().hears(700))
+    call.wait(DEADLINE, |_| call.audio().hears(700))
         .expect("the caller hears the agent");
     wait_state(&api, "a2", "talking");
     call.hang_up();
-    offer.ended(SOON).expect("the agent's leg ends too");
+    offer.ended(DEADLINE).expect("the agent's leg ends too");
     wait_state(&api, "a2", "wrap_up");
     wait_state(&api, "a2", "ready");
     feature_code(&second, cluster.service(1), "*12");
@@ -127,11 +126,11 @@ fn one_caller_and_two_agents_through_everything() {
 
     println!("a caller who gives up leaves cleanly");
     let call = caller.call(cluster.service(5), "4008");
-    assert!(call.answered(SOON));
-    call.wait(SOON, |_| call.audio().hears(MUSIC_HZ))
+    assert!(call.answered(DEADLINE));
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ))
         .expect("the music is heard");
     call.hang_up();
-    eventually(SOON, "the figures add up", || {
+    eventually(DEADLINE, "the figures add up", || {
         let figures = api.get("/v1/figures").ok()?.json;
         let row = figures_of(&figures, "main")?;
         let value = |name: &str| row[name].as_u64().unwrap_or(u64::MAX);
@@ -172,7 +171,7 @@ fn a_crowd_is_served_in_order_and_counted_once() {
         after: Duration::from_millis(50),
         talk,
     });
-    eventually(SOON, "five agents are ready", || {
+    eventually(DEADLINE, "five agents are ready", || {
         let ready = api
             .list("/v1/agents")?
             .iter()
@@ -204,7 +203,7 @@ fn a_crowd_is_served_in_order_and_counted_once() {
     );
     assert_eq!(served.len(), CALLERS, "none twice: {served:?}");
 
-    let mut rows = eventually(SOON, "there are 50 records", || {
+    let mut rows = eventually(DEADLINE, "there are 50 records", || {
         api.cdrs().filter(|rows| rows.len() >= CALLERS)
     });
     assert_eq!(rows.len(), CALLERS, "as many records as calls");
@@ -233,7 +232,7 @@ fn a_crowd_is_served_in_order_and_counted_once() {
     }
     println!("served in the order of arrival: {order:?}");
 
-    eventually(SOON, "the last wrap-up is over and counted", || {
+    eventually(DEADLINE, "the last wrap-up is over and counted", || {
         let agents = api.list("/v1/agents")?;
         agents.iter().all(|a| a["state"] == "ready").then_some(())
     });
@@ -327,14 +326,14 @@ fn a_crowd_is_served_in_order_and_counted_once() {
     let mut console = Terminal::start(&command, 24, 80);
     console.send("2");
     let is_row = |line: &str| line.starts_with('▸') && line.contains(&level);
-    let shown = console.wait(SOON, |text| {
+    let shown = console.wait(DEADLINE, |text| {
         text.contains("2 Queues") && text.lines().any(is_row)
     });
     assert!(shown.is_some(), "{level}:\n{}", console.text());
     // Opened, the queue has its callers, agents and, at the end, its figures.
     console.send("\r");
     console.send("G");
-    let text = console.wait(SOON, |text| {
+    let text = console.wait(DEADLINE, |text| {
         let mut lines = text.lines();
         lines.any(|line| line.contains("calls answered") && line.contains("50"))
     });
@@ -343,6 +342,6 @@ fn a_crowd_is_served_in_order_and_counted_once() {
         text.unwrap_or_else(|| panic!("the console shows 50:\n{}", console.text()))
     );
     console.send("q");
-    assert_eq!(console.ended(SOON), Some(0), "q ends the console");
+    assert_eq!(console.ended(DEADLINE), Some(0), "q ends the console");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

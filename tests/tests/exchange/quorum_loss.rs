@@ -5,10 +5,11 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
+use strowger_tests::latency;
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
+use strowger_tests::process::use_production_leases;
 
-const SOON: Duration = Duration::from_secs(15);
 /// How long the audio is watched without a majority.
 const WATCH: Duration = Duration::from_secs(4);
 /// The exchange promises to refuse new work within this time; `MACHINE` is extra time for a
@@ -48,6 +49,7 @@ fn check_audio(ends: [(&str, &Call, &Call); 2]) {
 
 #[test]
 fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
+    use_production_leases();
     let mut cluster = Cluster::start("basic.toml");
     let service = service_of(&cluster, 1);
     let phone = |user: &str, hz| {
@@ -61,15 +63,15 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
         talk: None,
     });
     let call = a.call(service, "1002");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    let other = b.incoming(0, SOON).expect("it was answered there");
-    call.wait(SOON, |_| call.audio().hears(620))
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    let other = b.incoming(0, DEADLINE).expect("it was answered there");
+    call.wait(DEADLINE, |_| call.audio().hears(620))
         .expect("the caller hears the called");
     other
-        .wait(SOON, |_| other.audio().hears(440))
+        .wait(DEADLINE, |_| other.audio().hears(440))
         .expect("the called hears the caller");
     let waiting = a.call(service, "4008");
-    assert!(waiting.answered(SOON), "{:?}", waiting.view());
+    assert!(waiting.answered(DEADLINE), "{:?}", waiting.view());
 
     cluster.kill(2);
     cluster.kill(3);
@@ -80,14 +82,13 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
 
     let stranger = Phone::new(local(83), "5550001", "", 700);
     let refused = stranger.call(service, "4008");
-    let view = refused.ended(SOON).expect("a caller is told something");
+    let view = refused.ended(DEADLINE).expect("a caller is told something");
     let after = view
         .ended
         .expect("it ended")
         .saturating_duration_since(view.began);
-    println!("a new call was refused after {} ms", after.as_millis());
     assert_eq!(view.status, Some(503), "{view:?}");
-    assert!(after <= REFUSAL_MAX + MACHINE, "after {after:?}");
+    latency::record("a new call is refused", after, REFUSAL_MAX + MACHINE);
     let retry = refused
         .peer_message()
         .header("Retry-After")
@@ -111,10 +112,10 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
 
     // A phone that hangs up now is answered. The record follows when there is a majority again.
     call.hang_up();
-    call.ended(SOON)
+    call.ended(DEADLINE)
         .expect("BYE is answered without a majority");
     cluster.restart(2);
-    let records: Vec<Value> = eventually(Duration::from_secs(30), "the record is there", || {
+    let records: Vec<Value> = eventually(DEADLINE, "the record is there", || {
         let rows = cluster.api(1).cdrs()?;
         let own: Vec<Value> = rows
             .into_iter()
@@ -127,7 +128,7 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
     let talk_ms = records[0]["talk_ms"].as_u64().expect("it has a talk time");
     assert!(talk_ms >= 4_000, "{talk_ms} ms of talk");
     other
-        .ended(SOON)
+        .ended(DEADLINE)
         .expect("the other end is told as soon as anything may be sent");
     let still = waiting.view();
     assert!(
@@ -156,7 +157,7 @@ fn survivor_reports_the_outage_by_mail_and_in_its_checks() {
     });
     let inbox = inbox.expect("there is a mail server");
     let receive = |start: &str| {
-        eventually(Duration::from_secs(45), start, || {
+        eventually(DEADLINE, start, || {
             inbox
                 .try_iter()
                 .find(|lines| lines.iter().any(|line| line.starts_with(start)))

@@ -13,11 +13,11 @@ use serde_json::Value;
 use strowger_tests::api::Api;
 use strowger_tests::capture::{Capture, Sent};
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
+use strowger_tests::latency;
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::tone;
 
-const SOON: Duration = Duration::from_secs(10);
 /// Rounds of each measurement.
 const ROUNDS: usize = 10;
 /// The tone and length of the announcement for agents.
@@ -66,7 +66,7 @@ fn is_speech(call: &Call) -> bool {
 }
 
 fn wait_ready(api: &Api, how_many: usize) {
-    eventually(SOON, "the agents are ready", || {
+    eventually(DEADLINE, "the agents are ready", || {
         let agents = api.list("/v1/agents")?;
         let ready = agents.iter().filter(|agent| agent["state"] == "ready");
         (ready.count() >= how_many).then_some(())
@@ -103,7 +103,7 @@ fn show(what: &str, mut times: Vec<Duration>) {
         times.len()
     );
     let slowest = times.last().copied().unwrap_or_default();
-    assert!(slowest < Duration::from_secs(1), "{what}: {slowest:?}");
+    latency::record(what, slowest, Duration::from_secs(1));
 }
 
 /// The time from each message that satisfies `first` to the last of the next `count` messages
@@ -141,24 +141,24 @@ fn an_agent_is_told_whose_call_it_is_before_he_hears_the_caller() {
     wait_ready(&api, 7);
 
     let call = caller.call(cluster.service(0), "4010");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    call.wait(SOON, |_| call.audio().hears(MUSIC_HZ))
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ))
         .expect("the caller waits with music");
-    let offer = agent.incoming(0, SOON).expect("the call is offered");
+    let offer = agent.incoming(0, DEADLINE).expect("the call is offered");
     offer.answer();
     let answered = Instant::now();
     offer
-        .wait(SOON, |_| offer.audio().hears(SALES_HZ))
+        .wait(DEADLINE, |_| offer.audio().hears(SALES_HZ))
         .expect("the agent is told whose call it is");
     assert_eq!(agent_state(&api, "b1").as_deref(), Some("talking"));
     call.audio().forget();
-    call.wait(SOON, |_| call.audio().hears(MUSIC_HZ))
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ))
         .expect("the caller goes on hearing music");
     offer
-        .wait(SOON, |_| offer.audio().hears(CALLER_HZ))
+        .wait(DEADLINE, |_| offer.audio().hears(CALLER_HZ))
         .expect("then the agent hears the caller");
     let bridged = answered.elapsed();
-    call.wait(SOON, |_| call.audio().hears(AGENT_HZ))
+    call.wait(DEADLINE, |_| call.audio().hears(AGENT_HZ))
         .expect("and the caller the agent");
     println!("an announcement of {SALES_S} s: bridged after {bridged:?}");
     assert!(
@@ -166,36 +166,39 @@ fn an_agent_is_told_whose_call_it_is_before_he_hears_the_caller() {
         "{bridged:?}"
     );
     call.hang_up();
-    offer.ended(SOON).expect("the agent's leg ends too");
+    offer.ended(DEADLINE).expect("the agent's leg ends too");
 
     println!("a key cuts it short");
     let call = caller.call(cluster.service(2), "4010");
-    let offer = agent.incoming(1, SOON).expect("the call is offered");
+    let offer = agent.incoming(1, DEADLINE).expect("the call is offered");
     offer.answer();
     let answered = Instant::now();
     offer
-        .wait(SOON, |_| offer.audio().hears(SALES_HZ))
+        .wait(DEADLINE, |_| offer.audio().hears(SALES_HZ))
         .expect("the agent is told whose call it is");
     offer.audio().dial("1");
     offer
-        .wait(SOON, |_| offer.audio().hears(CALLER_HZ))
+        .wait(DEADLINE, |_| offer.audio().hears(CALLER_HZ))
         .expect("the agent hears the caller");
-    println!("by key: bridged after {:?}", answered.elapsed());
-    assert!(answered.elapsed() < Duration::from_secs(u64::from(SALES_S)));
+    latency::record(
+        "bridged by key",
+        answered.elapsed(),
+        Duration::from_secs(SALES_S.into()),
+    );
 
     println!("a caller who leaves in the announcement");
     offer.hang_up();
-    call.ended(SOON).expect("the caller's leg ends too");
+    call.ended(DEADLINE).expect("the caller's leg ends too");
     let call = caller.call(cluster.service(4), "4010");
-    let offer = agent.incoming(2, SOON).expect("the call is offered");
+    let offer = agent.incoming(2, DEADLINE).expect("the call is offered");
     offer.answer();
     offer
-        .wait(SOON, |_| offer.audio().hears(SALES_HZ))
+        .wait(DEADLINE, |_| offer.audio().hears(SALES_HZ))
         .expect("the agent is told whose call it is");
     call.hang_up();
     let ended = offer.ended(Duration::from_secs(2)).expect("at once");
     assert!(ended.ended_by_peer);
-    let records = eventually(SOON, "the records are there", || {
+    let records = eventually(DEADLINE, "the records are there", || {
         records_of(&api, "5550001").filter(|rows| rows.len() == 3)
     });
     let answered = |row: &Value| row["disposition"] == "answered" && !row["agent"].is_null();
@@ -222,11 +225,11 @@ fn phones_stop_ringing_when_caller_leaves_or_other_answers() {
     let mut times = Vec::new();
     for round in 0..ROUNDS {
         let call = caller.call(cluster.service(round % 6), "4008");
-        assert!(call.answered(SOON), "{:?}", call.view());
-        let offer = one.incoming(round, SOON).expect("the call is offered");
+        assert!(call.answered(DEADLINE), "{:?}", call.view());
+        let offer = one.incoming(round, DEADLINE).expect("the call is offered");
         let left = Instant::now();
         call.hang_up();
-        let ended = offer.ended(SOON).expect("the phone is told").ended;
+        let ended = offer.ended(DEADLINE).expect("the phone is told").ended;
         times.push(ended.expect("it ended").saturating_duration_since(left));
     }
     show("caller leaves, the agent's phone stops ringing", times);
@@ -235,8 +238,8 @@ fn phones_stop_ringing_when_caller_leaves_or_other_answers() {
     let mut times = Vec::new();
     for round in 0..ROUNDS {
         let call = caller.call(cluster.service(round % 6), "4009");
-        assert!(call.answered(SOON), "{:?}", call.view());
-        let rung = eventually(SOON, "five phones ring", || {
+        assert!(call.answered(DEADLINE), "{:?}", call.view());
+        let rung = eventually(DEADLINE, "five phones ring", || {
             let calls: Vec<Call> = all.calls().into_iter().skip(round * 5).collect();
             (calls.len() == 5).then_some(calls)
         });
@@ -244,12 +247,14 @@ fn phones_stop_ringing_when_caller_leaves_or_other_answers() {
         rung[round % 5].answer();
         for (place, other) in rung.iter().enumerate() {
             if place != round % 5 {
-                let ended = other.ended(SOON).expect("the phone is told").ended;
+                let ended = other.ended(DEADLINE).expect("the phone is told").ended;
                 times.push(ended.expect("it ended").saturating_duration_since(answered));
             }
         }
         call.hang_up();
-        rung[round % 5].ended(SOON).expect("the agent's leg ends");
+        rung[round % 5]
+            .ended(DEADLINE)
+            .expect("the agent's leg ends");
         wait_ready(&api, 7);
     }
     show("one of five answers, the others stop ringing", times);
@@ -295,27 +300,28 @@ fn agent_who_answers_too_late_hears_that_caller_left() {
     wait_ready(&api, 7);
 
     let call = first.call(cluster.service(1), "4008");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    let offer = one.incoming(0, SOON).expect("the call is offered");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    let offer = one.incoming(0, DEADLINE).expect("the call is offered");
     call.hang_up();
     // The second caller waits while the agent still hears the notice about the first.
     let waits = second.call(cluster.service(3), "4008");
-    let speaks = offer.wait(SOON, |_| is_speech(&offer));
+    let speaks = offer.wait(DEADLINE, |_| is_speech(&offer));
     assert_eq!(speaks.expect("somebody speaks").phase, Phase::Up);
-    let records = eventually(SOON, "the record does not wait for the words", || {
+    let records = eventually(DEADLINE, "the record does not wait for the words", || {
         records_of(&api, "5550003").filter(|rows| !rows.is_empty())
     });
-    let view = offer.ended(SOON).expect("then the exchange hangs up");
+    let view = offer.ended(DEADLINE).expect("then the exchange hangs up");
     assert!(view.ended_by_peer);
     let (answered, ended) = (view.answered.expect("it answered"), view.ended);
     let told = ended.expect("it ended") - answered;
-    println!("the agent's leg ended {told:?} after his answer");
-    assert!(told < Duration::from_secs(6), "{told:?}");
+    latency::record("the agent's leg ends", told, Duration::from_secs(6));
     assert_eq!(records.len(), 1, "{records:#?}");
     assert_eq!(records[0]["disposition"], "abandoned", "{records:#?}");
     assert!(records[0]["agent"].is_null(), "{records:#?}");
 
-    let next = one.incoming(1, SOON).expect("the next caller is offered");
+    let next = one
+        .incoming(1, DEADLINE)
+        .expect("the next caller is offered");
     let began = next.view().began;
     assert!(
         began >= ended.expect("it ended"),
@@ -326,10 +332,10 @@ fn agent_who_answers_too_late_hears_that_caller_left() {
         began - ended.expect("it ended")
     );
     next.answer();
-    next.wait(SOON, |_| next.audio().hears(CALLER_HZ))
+    next.wait(DEADLINE, |_| next.audio().hears(CALLER_HZ))
         .expect("the agent hears him");
     waits.hang_up();
-    next.ended(SOON).expect("the agent's leg ends too");
+    next.ended(DEADLINE).expect("the agent's leg ends too");
     assert_eq!(figure(&api, "one", "missed"), Some(0));
     assert_eq!(figure(&api, "one", "answered"), Some(1));
     assert_eq!(figure(&api, "one", "abandoned"), Some(1));
@@ -348,27 +354,27 @@ fn agent_who_answers_too_late_hears_that_caller_left() {
 
     println!("four of five answer when the call is another's");
     let call = first.call(cluster.service(2), "4009");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    let rung = eventually(SOON, "five phones ring", || {
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    let rung = eventually(DEADLINE, "five phones ring", || {
         Some(all.calls()).filter(|calls| calls.len() == 5)
     });
     rung[2].answer();
     for (place, other) in rung.iter().enumerate().filter(|(place, _)| *place != 2) {
         other
-            .wait(SOON, |_| is_speech(other))
+            .wait(DEADLINE, |_| is_speech(other))
             .unwrap_or_else(|| panic!("agent {place} is told"));
-        assert!(other.ended(SOON).expect("and let go").ended_by_peer);
+        assert!(other.ended(DEADLINE).expect("and let go").ended_by_peer);
     }
-    eventually(SOON, "they are ready and the other talks", || {
+    eventually(DEADLINE, "they are ready and the other talks", || {
         let agents = api.list("/v1/agents")?;
         let all = || agents.iter().filter(|agent| agent["queues"][0] == "all");
         let count = |state: &str| all().filter(|agent| agent["state"] == state).count();
         ((count("ready"), count("talking")) == (4, 1)).then_some(())
     });
-    call.wait(SOON, |_| call.audio().hears(AGENT_HZ))
+    call.wait(DEADLINE, |_| call.audio().hears(AGENT_HZ))
         .expect("the caller hears the one who was first");
     call.hang_up();
-    rung[2].ended(SOON).expect("the agent's leg ends too");
+    rung[2].ended(DEADLINE).expect("the agent's leg ends too");
     assert_eq!(figure(&api, "all", "missed"), Some(0));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -379,7 +385,7 @@ fn assert_one_outcome_per_offer(api: &Api, answered: usize) {
     let mut events = api.events("0").expect("the event stream opens");
     let (mut histories, mut ended) = (BTreeMap::<String, String>::new(), 0);
     while ended < RACES * RACERS {
-        let event = eventually(SOON, "every call's events", || {
+        let event = eventually(DEADLINE, "every call's events", || {
             events.poll().expect("the stream stays open")
         });
         match event["type"]
@@ -423,6 +429,7 @@ fn assert_one_outcome_per_offer(api: &Api, answered: usize) {
 }
 
 #[test]
+#[ignore = "make test-long PART=scenarios"]
 fn answer_at_the_end_of_its_offer_has_one_outcome() {
     let cluster = start_with(|text| {
         for n in 0..RACERS {
@@ -451,7 +458,7 @@ fn answer_at_the_end_of_its_offer_has_one_outcome() {
             .enumerate()
             .map(|(n, phone)| phone.call(cluster.service((race + n) % 6), &format!("42{n:02}")))
             .collect();
-        let offers = eventually(2 * SOON, "every agent is rung", || {
+        let offers = eventually(DEADLINE, "every agent is rung", || {
             let rung = agents.calls().into_iter().skip(earlier);
             let latest: BTreeMap<_, _> = rung.map(|offer| (offer.view().peer, offer)).collect();
             (latest.len() == RACERS).then(|| Vec::from_iter(latest.into_values()))
@@ -478,11 +485,11 @@ fn answer_at_the_end_of_its_offer_has_one_outcome() {
             call.hang_up();
         }
         for offer in &offers {
-            offer.ended(SOON).expect("every agent's leg ends");
+            offer.ended(DEADLINE).expect("every agent's leg ends");
         }
         wait_ready(&api, 7 + RACERS);
     }
-    let rows = eventually(SOON, "there is a record of each call", || {
+    let rows = eventually(DEADLINE, "there is a record of each call", || {
         api.cdrs().filter(|rows| rows.len() >= RACES * RACERS)
     });
     assert_eq!(rows.len(), RACES * RACERS, "and one only");

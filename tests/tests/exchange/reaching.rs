@@ -5,11 +5,9 @@ use std::time::Duration;
 use serde_json::Value;
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::apart::hears;
-
-const SOON: Duration = Duration::from_secs(10);
 
 const AT_ONCE: Policy = Policy::Answer {
     after: Duration::ZERO,
@@ -26,8 +24,8 @@ pub(super) fn phone(cluster: &Cluster, user: &str, tone_hz: u32) -> Phone {
 /// Dials a feature code and waits until the exchange has confirmed it.
 pub(super) fn dials(cluster: &Cluster, phone: &Phone, code: &str) {
     let call = phone.call(cluster.service(0), code);
-    assert!(call.answered(SOON), "{code}: {:?}", call.view());
-    let over = call.ended(SOON).expect("a tone, then the end");
+    assert!(call.answered(DEADLINE), "{code}: {:?}", call.view());
+    let over = call.ended(DEADLINE).expect("a tone, then the end");
     assert!(over.ended_by_peer, "{code}: {over:?}");
 }
 
@@ -45,7 +43,7 @@ pub(super) fn talk(caller: &Call, called: &Call, [caller_hz, called_hz]: [u32; 2
 
 /// The record of the only call between these numbers.
 fn record(cluster: &Cluster, from: &str, to: &str) -> Value {
-    eventually(SOON, "the call has a record", || {
+    eventually(DEADLINE, "the call has a record", || {
         let records = cluster.any_api().cdrs()?;
         let own = |row: &Value| row["from"] == from && row["to"] == to;
         let mut own = records.into_iter().filter(own);
@@ -67,8 +65,8 @@ fn forwards_set_at_a_phone_outlive_the_node_that_took_them() {
     let holder = cluster.holder(cluster.service(0));
     cluster.kill(holder);
     let call = caller.call(cluster.service(0), "1004");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    let taken = colleague.incoming(0, SOON).expect("it rings there");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    let taken = colleague.incoming(0, DEADLINE).expect("it rings there");
     talk(&call, &taken, [440, 880]);
     let invite = taken.peer_message();
     let told = invite.header("Diversion").unwrap_or_default();
@@ -79,7 +77,7 @@ fn forwards_set_at_a_phone_outlive_the_node_that_took_them() {
     let history = invite.header("History-Info").unwrap_or_default();
     assert!(history.contains("index=1.1"), "{history:?}");
     call.hang_up();
-    taken.ended(SOON).expect("the other side is told");
+    taken.ended(DEADLINE).expect("the other side is told");
     assert!(away.calls().iter().all(|call| !call.view().incoming));
     let record = record(&cluster, "1003", "1004");
     let segments = record["segments"].as_array().expect("it has parts");
@@ -96,11 +94,11 @@ fn forwards_set_at_a_phone_outlive_the_node_that_took_them() {
     assert_eq!(shown["forwards"], serde_json::json!({ "busy": "1005" }));
     assert_eq!(shown["do_not_disturb"], true);
     let call = caller.call(cluster.service(1), "1004");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
     dials(&cluster, &away, "*70");
     let refused = caller.call(cluster.service(1), "1004");
-    let refused = refused.ended(SOON).expect("it is refused");
+    let refused = refused.ended(DEADLINE).expect("it is refused");
     assert_eq!(refused.status, Some(486));
     let (code, _, err) = cluster.command(&["extension", "forward", "1004", "--always", "777"]);
     assert_eq!(code, 1, "{err}");
@@ -123,17 +121,21 @@ fn ring_group_rings_in_turn_and_leads_to_a_queue() {
     let first = phone(&cluster, "1004", 620);
     let second = phone(&cluster, "1005", 880);
     let call = caller.call(cluster.service(0), "600");
-    let rang = first.incoming(0, SOON).expect("the first one rings");
-    rang.ended(SOON).expect("for four seconds");
-    let taken = second.incoming(0, SOON).expect("then the second one");
+    let rang = first.incoming(0, DEADLINE).expect("the first one rings");
+    rang.ended(DEADLINE).expect("for four seconds");
+    let taken = second.incoming(0, DEADLINE).expect("then the second one");
     taken.answer();
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     talk(&call, &taken, [440, 880]);
     call.hang_up();
     done(&cluster, &["extension", "dnd", "1004", "on"]);
     done(&cluster, &["extension", "dnd", "1005", "on"]);
     let call = caller.call(cluster.service(1), "600");
-    assert!(call.answered(SOON), "the queue answers: {:?}", call.view());
+    assert!(
+        call.answered(DEADLINE),
+        "the queue answers: {:?}",
+        call.view()
+    );
     hears(&call, MUSIC_HZ, "the caller waits");
 }
 
@@ -146,22 +148,24 @@ fn command_rings_the_extension_and_then_the_other_side() {
     called.set_policy(AT_ONCE);
     let mut events = cluster.any_api().events("").expect("an event stream");
     let id = done(&cluster, &["call", "dial", "1003", "1004", "--auto-answer"]);
-    let prompt = caller.incoming(0, SOON).expect("the extension rings first");
+    let prompt = caller
+        .incoming(0, DEADLINE)
+        .expect("the extension rings first");
     let invite = prompt.peer_message();
     assert_eq!(prompt.view().peer, "1004", "it shows who will be called");
     let asked = invite.header("Call-Info").unwrap_or_default();
     assert!(asked.contains("answer-after=0"), "{asked:?}");
     assert!(called.calls().is_empty(), "not before the answer");
     prompt.answer();
-    let taken = called.incoming(0, SOON).expect("then the other side");
+    let taken = called.incoming(0, DEADLINE).expect("then the other side");
     assert_eq!(taken.view().peer, "1003");
     talk(&prompt, &taken, [440, 620]);
     taken.hang_up();
-    prompt.ended(SOON).expect("the other side is told");
+    prompt.ended(DEADLINE).expect("the other side is told");
     let record = record(&cluster, "1003", "1004");
     assert_eq!(record["disposition"], "answered");
     assert_eq!(record["call"], id.trim());
-    let outcome = eventually(SOON, "the outcome is told", || {
+    let outcome = eventually(DEADLINE, "the outcome is told", || {
         let event = events.poll().ok()??;
         (event["type"] == "command.outcome").then_some(event)
     });
@@ -184,15 +188,15 @@ fn second_caller_finds_a_phone_busy_that_takes_one_call() {
     one.set_policy(AT_ONCE);
     other.set_policy(AT_ONCE);
     let first = caller.call(cluster.service(0), "1030");
-    assert!(first.answered(SOON), "{:?}", first.view());
+    assert!(first.answered(DEADLINE), "{:?}", first.view());
     let second = other.call(cluster.service(1), "1030");
-    let second = second.ended(SOON).expect("it is refused");
+    let second = second.ended(DEADLINE).expect("it is refused");
     assert_eq!(second.status, Some(486));
     done(
         &cluster,
         &["extension", "forward", "1030", "--busy", "1004"],
     );
     let third = caller.call(cluster.service(1), "1030");
-    assert!(third.answered(SOON), "{:?}", third.view());
-    assert!(other.incoming(1, SOON).is_some(), "it went there");
+    assert!(third.answered(DEADLINE), "{:?}", third.view());
+    assert!(other.incoming(1, DEADLINE).is_some(), "it went there");
 }

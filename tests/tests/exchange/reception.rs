@@ -6,9 +6,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use strowger_tests::cluster::{GREETING_HZ, MUSIC_HZ};
-use strowger_tests::lamp::Light;
+use strowger_tests::phone::lamp::Light;
+use strowger_tests::poll::DEADLINE;
 
-use self::office::{Office, SOON};
+use self::office::Office;
 
 #[test]
 #[ignore = "make test-long PART=interop"]
@@ -116,13 +117,13 @@ fn parking(office: &mut Office) {
     office.reception.press("700#");
     office.reception.hears_speech();
     office.reception.is_released();
-    let mut slot = office.lamp("701", "dialog");
-    assert!(slot.shows(Light::Talks, SOON).is_some());
+    let slot = office.lamp("701", "dialog");
+    assert!(slot.shows(Light::Talks, DEADLINE).is_some());
     office.failover();
     office.customer.hears(MUSIC_HZ);
     office.colleague.call("701");
     office.customer.talks_to(&office.colleague);
-    assert!(slot.shows(Light::Free, SOON).is_some());
+    assert!(slot.shows(Light::Free, DEADLINE).is_some());
     office.customer.hang_up();
     office.colleague.is_released();
 }
@@ -148,9 +149,9 @@ fn voicemail(office: &mut Office) {
         std::thread::sleep(Duration::from_secs(1));
         office.customer.command("mute", "");
     }
-    let mut mwi = office.lamp("1001", "message-summary");
+    let mwi = office.lamp("1001", "message-summary");
     office.customer.hang_up();
-    let lit = mwi.wait(0, SOON, |notify| {
+    let lit = mwi.wait(0, DEADLINE, |notify| {
         notify.body.contains("Messages-Waiting: yes")
     });
     assert!(lit.is_some());
@@ -205,10 +206,10 @@ fn follow_me(office: &mut Office) {
 
 /// After hours, the desk and the mobile ring together.
 fn night_mode(office: &mut Office) {
-    let mut key = office.lamp("*280", "dialog");
-    assert!(key.shows(Light::Free, SOON).is_some());
+    let key = office.lamp("*280", "dialog");
+    assert!(key.shows(Light::Free, DEADLINE).is_some());
     office.reception.dial_code("*280");
-    assert!(key.shows(Light::Talks, SOON).is_some());
+    assert!(key.shows(Light::Talks, DEADLINE).is_some());
     office.failover();
     office.customer.call("0305554000");
     office.colleague.sees("CALL_INCOMING");
@@ -218,7 +219,7 @@ fn night_mode(office: &mut Office) {
     office.customer.hang_up();
     office.mobile.is_released();
     office.reception.dial_code("*280");
-    assert!(key.shows(Light::Free, SOON).is_some());
+    assert!(key.shows(Light::Free, DEADLINE).is_some());
     office.call_menu();
     office.customer.hang_up();
 }

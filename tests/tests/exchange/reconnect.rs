@@ -5,18 +5,19 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use strowger_tests::cluster::Cluster;
+use strowger_tests::latency;
 use strowger_tests::phone::{Phase, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::softphone::{Line, Softphones};
 
 use super::carrier_interop::prints;
 
-const SOON: Duration = Duration::from_secs(20);
-
 /// A connection that has answered a keepalive.
 fn connect(service: SocketAddr) -> TcpStream {
     let mut stream = TcpStream::connect(service).expect("the connection is accepted");
-    stream.set_read_timeout(Some(SOON)).expect("a TCP socket");
+    stream
+        .set_read_timeout(Some(DEADLINE))
+        .expect("a TCP socket");
     stream.write_all(b"\r\n\r\n").expect("it is open");
     stream.read_exact(&mut [0; 2]).expect("a pong");
     stream
@@ -41,7 +42,7 @@ fn immediate_reconnect_reaches_the_next_holder() {
         strowger_tests::prerequisite::missing("root, for nftables");
         return;
     }
-    eventually(SOON, "each node has its table", || {
+    eventually(DEADLINE, "each node has its table", || {
         tables().filter(|count| *count == 3)
     });
     let mut stream = connect(service);
@@ -49,7 +50,7 @@ fn immediate_reconnect_reaches_the_next_holder() {
     assert_eq!(stream.read(&mut [0]).ok(), Some(0));
     // The dying listener may still complete a handshake, so only a refusal counts.
     for _ in 0..20 {
-        TcpStream::connect_timeout(&service, SOON)
+        TcpStream::connect_timeout(&service, DEADLINE)
             .map(drop)
             .or_else(|error| match error.kind() {
                 std::io::ErrorKind::ConnectionReset => Ok(()),
@@ -86,13 +87,15 @@ fn linphone_over_tls_rings_within_five_seconds_of_a_crash() {
     );
     let killed = cluster.kill(cluster.holder(service));
     let mut call = caller.call(service, "1002");
-    eventually(SOON, "Linphone rings", || {
+    eventually(DEADLINE, "Linphone rings", || {
         if call.ended(Duration::ZERO).is_some() {
             call = caller.call(service, "1002");
         }
         linphone.phases().contains(&Phase::Ringing).then_some(())
     });
-    let elapsed = killed.elapsed();
-    println!("Linphone rings {elapsed:?} after kill -9");
-    assert!(elapsed < Duration::from_secs(5));
+    latency::record(
+        "Linphone rings after kill -9",
+        killed.elapsed(),
+        Duration::from_secs(5),
+    );
 }

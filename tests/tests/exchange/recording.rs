@@ -11,11 +11,10 @@ use serde_json::Value;
 use strowger_tests::agent_calls::quantile;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::talks::Talks;
 use strowger_tests::tone::{self, RATE};
 
-const SOON: Duration = Duration::from_secs(15);
 /// Nodes make copies within this time: they begin some seconds after the end of a call, and are slow.
 const COPIED: Duration = Duration::from_secs(120);
 /// The talk before the kill, and after it.
@@ -64,8 +63,8 @@ impl Talk {
         assert_eq!(code, 0, "{err}");
         let customer = Phone::new(IpAddr::from([127, 0, 0, 82]), "5550001", "", CUSTOMER_HZ);
         let call = customer.call(called, "4008");
-        assert!(call.answered(SOON), "{:?}", call.view());
-        let offer = agent.incoming(0, SOON).expect("the call is offered");
+        assert!(call.answered(DEADLINE), "{:?}", call.view());
+        let offer = agent.incoming(0, DEADLINE).expect("the call is offered");
         offer.answer();
         hears(&call, AGENT_HZ);
         hears(&offer, CUSTOMER_HZ);
@@ -88,8 +87,8 @@ impl Talk {
     /// The customer hangs up. Returns the recording that the record names.
     pub fn end(&self, cluster: &Cluster) -> String {
         self.call.hang_up();
-        self.offer.ended(SOON).expect("the agent is told");
-        eventually(SOON, "the record names the recording", || {
+        self.offer.ended(DEADLINE).expect("the agent is told");
+        eventually(DEADLINE, "the record names the recording", || {
             let records = cluster.any_api().cdrs()?;
             let own = records.iter().find(|row| row["from"] == "5550001")?;
             own["recordings"][0].as_str().map(str::to_owned)
@@ -114,7 +113,7 @@ fn export(cluster: &Cluster, id: &str) -> PathBuf {
 }
 
 fn hears(call: &Call, hz: u32) {
-    let heard = call.wait(SOON, |_| call.audio().hears(hz));
+    let heard = call.wait(DEADLINE, |_| call.audio().hears(hz));
     assert!(heard.is_some(), "{hz} Hz: {:?}", call.audio().counts());
 }
 
@@ -133,10 +132,10 @@ fn is_played(cluster: &Cluster, phone: &Phone, id: &str, lasts: Duration) {
     let before = phone.calls().len();
     let (code, _, err) = cluster.command(&["recording", "play", id, "--at", "1001"]);
     assert_eq!(code, 0, "{err}");
-    let call = phone.incoming(before, SOON).expect("the phone rings");
+    let call = phone.incoming(before, DEADLINE).expect("the phone rings");
     call.answer();
     let begun = Instant::now();
-    call.ended(lasts + SOON)
+    call.ended(lasts + DEADLINE)
         .expect("it ends with the recording");
     let took = begun.elapsed();
     let slack = Duration::from_secs(2);
@@ -232,7 +231,7 @@ fn a_pause_before_or_during_a_failover_stays_unrecorded() {
         let calls = cluster.command_list(&["call", "list"]);
         let call = calls[0]["id"].as_str().expect("an id");
         let control = |cluster: &Cluster, verb| {
-            eventually(SOON, verb, || {
+            eventually(DEADLINE, verb, || {
                 (cluster.command(&["call", verb, call]).0 == 0).then_some(())
             });
         };
@@ -289,10 +288,14 @@ fn a_new_copy_is_made_when_a_node_is_removed() {
     let sound = std::fs::read(export(&cluster, &id)).expect("just written");
 
     cluster.kill(*lost);
-    eventually(SOON, "the node is known to be down, and removed", || {
-        let (code, ..) = cluster.command(&["node", "remove", &lost.to_string()]);
-        (code == 0).then_some(())
-    });
+    eventually(
+        DEADLINE,
+        "the node is known to be down, and removed",
+        || {
+            let (code, ..) = cluster.command(&["node", "remove", &lost.to_string()]);
+            (code == 0).then_some(())
+        },
+    );
     eventually(COPIED, "the third node has a new copy", || {
         let is_there = stored(&cluster, *new, &id).is_some();
         (is_there && copies(&cluster) == Some(2)).then_some(())
@@ -379,7 +382,7 @@ fn two_hundred_recorded_calls_outlive_a_kill() {
     println!("{CALLS} calls go on after the kill; nobody heard silence for over {outage:.0} ms");
     talks.end();
 
-    let records = eventually(SOON, "each call has its record", || {
+    let records = eventually(DEADLINE, "each call has its record", || {
         let records = cluster.any_api().cdrs()?;
         (records.len() >= CALLS).then_some(records)
     });

@@ -7,9 +7,7 @@ use serde_json::json;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file, verb};
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
-
-const SOON: Duration = Duration::from_secs(15);
+use strowger_tests::poll::{DEADLINE, eventually};
 
 #[test]
 fn survivor_goes_on_alone_and_refuses_old_nodes() {
@@ -35,9 +33,11 @@ fn survivor_goes_on_alone_and_refuses_old_nodes() {
     cluster.end(1);
     let old = cluster.dir().join("n2/data");
     let kept = cluster.dir().join("n2/kept");
-    eventually(SOON, "the killed processes have let their data go", || {
-        std::fs::rename(&old, &kept).ok()
-    });
+    eventually(
+        DEADLINE,
+        "the killed processes have let their data go",
+        || std::fs::rename(&old, &kept).ok(),
+    );
     std::fs::remove_dir_all(cluster.dir().join("n3/data")).expect("removed");
 
     let (code, out, err) = verb("recover", &survivor, &[]);
@@ -53,7 +53,7 @@ fn survivor_goes_on_alone_and_refuses_old_nodes() {
 
     cluster.restart(1);
     let api = cluster.api(1);
-    eventually(SOON, "it holds every address", || {
+    eventually(DEADLINE, "it holds every address", || {
         let nodes = api.list("/v1/nodes")?;
         let own = nodes.iter().find(|node| node["id"] == "node_1")?;
         let held = own["service_addresses"].as_array()?.len();
@@ -68,9 +68,9 @@ fn survivor_goes_on_alone_and_refuses_old_nodes() {
     });
     assert_eq!(other.register(cluster.service(3), 600), Some(200));
     let call = one.call(cluster.service(5), "1002");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
-    call.ended(SOON).expect("the call ends");
+    call.ended(DEADLINE).expect("the call ends");
     let (code, _, err) = verb("recover", &survivor, &["--force"]);
     assert_eq!(code, 1, "{err}");
 
@@ -89,7 +89,7 @@ fn survivor_goes_on_alone_and_refuses_old_nodes() {
         assert_eq!(code, 0, "{err}");
         fresh.push(Daemon::run(&file, number));
     }
-    eventually(SOON, "all three vote and carry their share", || {
+    eventually(DEADLINE, "all three vote and carry their share", || {
         let nodes = api.list("/v1/nodes")?;
         let share = |node: &serde_json::Value| {
             let held = node["service_addresses"].as_array().map_or(0, Vec::len);

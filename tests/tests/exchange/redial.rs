@@ -7,9 +7,8 @@ use std::time::Duration;
 use serde_json::Value;
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(15);
 const AGENT_HZ: u32 = 700;
 /// How long the queue behind 4010 keeps a position.
 const BRIEF: Duration = Duration::from_secs(2);
@@ -72,13 +71,13 @@ impl Cast {
         for n in 0..2 {
             let offer = self
                 .agent
-                .incoming(before + n, SOON)
+                .incoming(before + n, DEADLINE)
                 .expect("the next caller is offered");
             offer.answer();
             let peer = offer.view().peer;
             let hz = if peer == A { 440 } else { 620 };
             offer
-                .wait(SOON, |_| offer.audio().hears(hz))
+                .wait(DEADLINE, |_| offer.audio().hears(hz))
                 .expect("the agent hears the caller");
             served.push(peer);
             offer.hang_up();
@@ -96,7 +95,7 @@ fn position(cluster: &Cluster, from: &str) -> Option<u64> {
 }
 
 fn wait_position(cluster: &Cluster, from: &str, place: Option<u64>) {
-    eventually(SOON, &format!("{from} stands at {place:?}"), || {
+    eventually(DEADLINE, &format!("{from} stands at {place:?}"), || {
         (position(cluster, from) == place).then_some(())
     });
 }
@@ -104,8 +103,8 @@ fn wait_position(cluster: &Cluster, from: &str, place: Option<u64>) {
 /// Calls `number` through service address `at`, and waits until the music plays.
 fn call(cluster: &Cluster, phone: &Phone, at: usize, number: &str) -> Call {
     let call = phone.call(cluster.service(at), number);
-    assert!(call.answered(SOON), "{:?}", call.view());
-    call.wait(SOON, |_| call.audio().hears(MUSIC_HZ))
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ))
         .expect("the caller hears music");
     call
 }
@@ -134,7 +133,7 @@ fn redial(
     );
     let served = cast.serve(cluster);
     for one in [stays, back] {
-        let view = one.ended(SOON).expect("served and hung up on");
+        let view = one.ended(DEADLINE).expect("served and hung up on");
         assert!(view.ended_by_peer, "{view:?}");
     }
     // The positions shown and the order of service must agree.
@@ -149,7 +148,7 @@ fn redial(
 
 /// The dispositions of the calls from a number, oldest first.
 fn dispositions(cluster: &Cluster, from: &str, records: usize) -> Vec<String> {
-    let rows = eventually(SOON, "each call has its record", || {
+    let rows = eventually(DEADLINE, "each call has its record", || {
         let rows = cluster.any_api().cdrs()?;
         let own = rows.into_iter().filter(|row| row["from"] == from);
         let own: Vec<Value> = own.collect();
@@ -203,7 +202,7 @@ fn kept_position_outlives_its_node() {
     assert_eq!(served, [A, B], "A has the old place again");
     assert_eq!(dispositions(&cluster, A, 2), ["abandoned", "answered"]);
     cluster.restart(victim);
-    eventually(SOON, "the node holds addresses again", || {
+    eventually(DEADLINE, "the node holds addresses again", || {
         let held = cluster.sip().iter();
         let own = held.filter(|address| cluster.holder(**address) == victim);
         (own.count() > 0).then_some(())
@@ -218,7 +217,7 @@ fn kept_position_outlives_its_node() {
     waits.audio().forget();
     cluster.kill(victim);
     waits
-        .wait(SOON, |_| waits.audio().hears(MUSIC_HZ))
+        .wait(DEADLINE, |_| waits.audio().hears(MUSIC_HZ))
         .expect("A hears music still");
     waits.hang_up();
     wait_position(&cluster, B, Some(1));
@@ -227,7 +226,7 @@ fn kept_position_outlives_its_node() {
     assert_eq!(position(&cluster, B), Some(2));
     assert_eq!(cast.serve(&cluster), [A, B], "A has the old place again");
     for one in [stays, back] {
-        one.ended(SOON).expect("served and hung up on");
+        one.ended(DEADLINE).expect("served and hung up on");
     }
     assert_eq!(
         dispositions(&cluster, A, 4),

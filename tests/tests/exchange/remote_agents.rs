@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::net::IpAddr;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_tests::baresip::{Account, Baresip};
@@ -10,11 +11,11 @@ use strowger_tests::browser::{self, Browser};
 use strowger_tests::clock::Clock;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
 use crate::agent_page::hear_each_other;
-use crate::company_network::{SOON, Server, apply, has_namespace, self_signed, shell, succeed};
+use crate::company_network::{Server, apply, has_namespace, self_signed, shell, succeed};
 
 const WEB: &str = "\n[web]\nname = \"pbx.example.com\"\n";
 
@@ -72,7 +73,7 @@ fn await_served(cluster: &Cluster, certificate: &str) {
                 "timeout 10 openssl s_client -connect {}:{port} -servername pbx.example.com </dev/null",
                 service.ip()
             );
-            eventually(SOON, &script, || {
+            eventually(DEADLINE, &script, || {
                 let (_, out, _) = programs::run(&mut shell(&cluster.site_folder(), &script));
                 out.contains(certificate).then_some(())
             });
@@ -86,7 +87,7 @@ fn assert_clients_connect(cluster: &Cluster) {
     let (_, token, _) = cluster.command(&["token", "create", "--role", "agent", "--agent", "a1"]);
     let script = "curl -sSf --cacert root.pem --resolve pbx.example.com:443:127.0.0.2 -X POST \
         --oauth2-bearer $TOKEN https://pbx.example.com/v1/desk/phone";
-    let phone: Value = eventually(SOON, "the softphone's settings", || {
+    let phone: Value = eventually(DEADLINE, "the softphone's settings", || {
         serde_json::from_str(&programs::run(shell(&folder, script).env("TOKEN", token.trim())).1)
             .ok()
     });
@@ -153,9 +154,9 @@ fn public_and_node_certificates_rotate_during_a_call() {
     let (caller, callee) = (phone(85, "1001"), phone(86, "1002"));
     assert_eq!(callee.register(cluster.service(0), 600), Some(200));
     let call = caller.call(cluster.service(0), "1002");
-    let answered = callee.incoming(0, SOON).expect("it rings");
+    let answered = callee.incoming(0, DEADLINE).expect("it rings");
     answered.answer();
-    assert!(call.answered(SOON));
+    assert!(call.answered(DEADLINE));
 
     cluster.kill(3);
     let second = certbot(&cluster, "renew --force-renewal --no-random-sleep-on-renew");
@@ -166,13 +167,13 @@ fn public_and_node_certificates_rotate_during_a_call() {
     let follower = 3 - cluster.leader();
     clock.expect("made").leap(cluster.pid(follower), 1);
     cluster.restart(3);
-    eventually(SOON, "the node certificate rotates", || {
+    eventually(DEADLINE, "the node certificate rotates", || {
         cluster
             .log(follower)
             .into_iter()
             .find(|line| line.to_string().contains("rotated the node certificate"))
     });
-    eventually(SOON, "node 3 holds an address", || {
+    eventually(DEADLINE, "node 3 holds an address", || {
         cluster
             .sip()
             .iter()
@@ -182,15 +183,17 @@ fn public_and_node_certificates_rotate_during_a_call() {
     await_served(&cluster, &second);
     assert!(answered.view().ended.is_none());
     call.hang_up();
-    answered.ended(SOON).expect("the BYE arrives");
+    answered.ended(DEADLINE).expect("the BYE arrives");
 
     assert_eq!(apply(&cluster, &WEB.replace("pbx", "other")).0, 0);
     let has_alarm = || cluster.command(&["alarm", "list"]).1.contains("SW0735");
-    eventually(SOON, "the name is not covered", || {
+    eventually(DEADLINE, "the name is not covered", || {
         has_alarm().then_some(())
     });
     assert_eq!(cluster.command(&["certificate", "remove"]).0, 0);
-    eventually(SOON, "the alarm clears", || (!has_alarm()).then_some(()));
+    eventually(DEADLINE, "the alarm clears", || {
+        (!has_alarm()).then_some(())
+    });
 }
 
 /// The company's router with the forwards of six service addresses, and the source NAT of the agent's home.
@@ -263,32 +266,34 @@ fn call_agent_at_home(blocks_udp: bool) {
         tone_hz: 440,
         answers: false,
     });
-    assert!(phone.registers(SOON), "{}", phone.log());
+    assert!(phone.registers(DEADLINE), "{}", phone.log());
     let (_, token, _) = cluster.command(&["token", "create", "--role", "agent", "--agent", "a1"]);
     page.open(&format!(
         "https://pbx.example.com/agent#token={}",
         token.trim()
     ));
-    page.shows(SOON, "Signed out");
+    page.shows(DEADLINE, "Signed out");
     crate::agent_page::start_softphone(&mut page);
-    eventually(SOON, "the softphone registers", || {
+    eventually(DEADLINE, "the softphone registers", || {
         cluster
             .any_api()
             .list("/v1/registrations")
             .filter(|all| all.len() == 2)
     });
     phone.dial(&format!("sip:1001@{}", cluster.service(0).ip()));
-    page.shows(SOON, "Ringing");
+    page.shows(DEADLINE, "Ringing");
     page.shortcut("Enter");
-    page.shows(SOON, "On call");
+    page.shows(DEADLINE, "On call");
     hear_each_other(&mut page, &phone);
 
     // This node has both the call and the page's address.
     cluster.kill(cluster.holder(cluster.service(0)));
     hear_each_other(&mut page, &phone);
-    eventually(SOON, "the agent hangs up", || {
+    eventually(DEADLINE, "the agent hangs up", || {
         page.shortcut("x");
-        phone.wait_for("CALL_CLOSED", SOON / 20).then_some(())
+        phone
+            .wait_for("CALL_CLOSED", Duration::from_secs(3))
+            .then_some(())
     });
 }
 

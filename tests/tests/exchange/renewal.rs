@@ -2,15 +2,13 @@
 
 use std::path::Path;
 use std::process::Stdio;
-use std::time::Duration;
 
 use serde_json::Value;
 use strowger_tests::clock::Clock;
 use strowger_tests::lone::{Lone, OWN};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
-const SOON: Duration = Duration::from_secs(20);
 const FORTY_DAYS_H: usize = 40 * 24;
 
 /// Runs the operators' program over HTTPS, with another clock if one is given.
@@ -55,7 +53,7 @@ fn certificate_is_renewed_under_open_connections() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let clock = Clock::real(folder.path());
     let daemon = machine.start_with(&clock.environment());
-    let first = eventually(SOON, "the node tells when its certificate ends", || {
+    let first = eventually(DEADLINE, "the node tells when its certificate ends", || {
         end(&machine, None)
     });
     println!("the certificate ends {first}");
@@ -68,13 +66,13 @@ fn certificate_is_renewed_under_open_connections() {
         .stdout(Stdio::null())
         .spawn()
         .expect("built");
-    let open = eventually(SOON, "a client is connected", || {
+    let open = eventually(DEADLINE, "a client is connected", || {
         Some(connections(&machine)).filter(|open| !open.is_empty())
     });
 
     clock.leap(daemon, FORTY_DAYS_H);
     let later = clock.moved_to(clock.now().plus(40 * 86_400));
-    let second = eventually(SOON, "the certificate is renewed", || {
+    let second = eventually(DEADLINE, "the certificate is renewed", || {
         end(&machine, Some(&later)).filter(|end| *end != first)
     });
     println!("forty days later it ends {second}");

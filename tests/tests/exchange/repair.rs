@@ -5,14 +5,13 @@ use std::time::Duration;
 use serde_json::Value;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::verb;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::{customers, programs};
 
 use crate::damage::{corrupt_sst, data, forge, keys, open, overwrite};
 use crate::disks::{alarm, declared_down};
 use crate::recording::{Talk, held_by, records, shown, stored};
 
-const SOON: Duration = Duration::from_secs(30);
 const SCRUBBED: Duration = Duration::from_secs(120);
 
 /// Runs `strowgerd repair`, and starts the node.
@@ -26,7 +25,7 @@ pub fn repair(cluster: &mut Cluster, node: u64) {
 
 /// Waits until all nodes are up with the same state, and no cluster alarm is left.
 pub fn assert_consistent(cluster: &Cluster) {
-    eventually(SOON, "all nodes agree", || {
+    eventually(DEADLINE, "all nodes agree", || {
         let (nodes, alarms) = (
             cluster.api(1).list("/v1/nodes")?,
             cluster.api(1).list("/v1/alarms")?,
@@ -93,7 +92,7 @@ fn corrupt_sst_under_a_call_is_fenced_and_repaired() {
     cluster.end(node);
     // A start flushes the write-ahead log into SST files.
     cluster.restart(node);
-    eventually(SOON, "it holds an address again", || {
+    eventually(DEADLINE, "it holds an address again", || {
         cluster
             .sip()
             .iter()
@@ -119,7 +118,7 @@ fn corrupt_sst_under_a_call_is_fenced_and_repaired() {
             response.json
         );
     }
-    eventually(SOON, "its event stream closes", || events.poll().err());
+    eventually(DEADLINE, "its event stream closes", || events.poll().err());
     let (code, said) = export(&cluster, &[node, peer]);
     assert!(code == 0 && said.contains("exported 3000 rows"), "{said}");
     declared_down(&cluster, node);

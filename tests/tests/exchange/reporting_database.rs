@@ -1,15 +1,12 @@
 //! The reporting database in Debian's PostgreSQL stays exact through failures of nodes and of the server.
 
-use std::time::Duration;
-
 use nix::sys::signal::Signal;
 use serde_json::json;
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::databases::{self, Databases};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
-const SOON: Duration = Duration::from_secs(60);
 const NAMES: &str = "SET ROLE bi; SELECT string_agg(name, ' ' ORDER BY name) FROM public.names";
 const DASHBOARD: &str =
     "CREATE VIEW public.names WITH (security_invoker) AS SELECT name FROM strowger.customers;
@@ -44,7 +41,7 @@ fn start_server(server: &mut Databases) -> Vec<(String, String)> {
 }
 
 fn run(cluster: &Cluster, node: u64, arguments: &[&str]) {
-    eventually(SOON, &arguments.join(" "), || {
+    eventually(DEADLINE, &arguments.join(" "), || {
         let mut client = cluster.client();
         client
             .args(["--api", cluster.api(node).base()])
@@ -69,7 +66,7 @@ fn add(cluster: &Cluster, node: u64, name: &str) {
 }
 
 fn expect(server: &Databases, sql: &str, rows: &str) {
-    eventually(SOON, &format!("{sql} returns {rows}"), || {
+    eventually(DEADLINE, &format!("{sql} returns {rows}"), || {
         server.query(sql).filter(|found| found == rows)
     });
 }
@@ -79,7 +76,7 @@ fn writer(server: &Databases) -> u64 {
 }
 
 fn expect_alarm(cluster: &Cluster, expected: bool) {
-    eventually(SOON, "the alarm changes", || {
+    eventually(DEADLINE, "the alarm changes", || {
         let alarms = cluster.api(1).list("/v1/alarms")?;
         (alarms.iter().any(|alarm| alarm["code"] == "SW1142") == expected).then_some(())
     });
@@ -155,7 +152,7 @@ fn repairs_the_database(cluster: &Cluster, server: &Databases) {
     let (code, _, error) = cluster.command(&["reporting", "rebuild", "--postgres"]);
     assert!(code == 1 && error.contains("--take-over"), "{error}");
     add(cluster, 1, "Eve");
-    eventually(SOON, "all nodes refuse it", || {
+    eventually(DEADLINE, "all nodes refuse it", || {
         let copies = cluster.command_list(&["reporting", "status"]);
         (copies
             .iter()
@@ -172,7 +169,7 @@ fn repairs_the_database(cluster: &Cluster, server: &Databases) {
     );
     expect(server, NAMES, "Ann Dan Eve");
 
-    eventually(SOON, "the drop wins any deadlock", || {
+    eventually(DEADLINE, "the drop wins any deadlock", || {
         server.query("DROP SCHEMA strowger CASCADE")
     });
     expect(server, "SELECT count(*) FROM strowger.customers", "3");

@@ -8,9 +8,8 @@ use strowger_tests::api::Api;
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(30);
 const CUSTOMER: &str = "01020000010";
 /// Two days, because the test may run across midnight.
 const REPORT: &str = "/reports?period=2d&language=en";
@@ -52,7 +51,7 @@ fn after_three_calls() -> Cluster {
         200
     );
     let call_in = |state: &str| {
-        eventually(SOON, state, || {
+        eventually(DEADLINE, state, || {
             let call = api
                 .list("/v1/calls")?
                 .into_iter()
@@ -61,7 +60,7 @@ fn after_three_calls() -> Cluster {
         })
     };
     let finished = |count: usize| {
-        eventually(SOON, "the CDR", || {
+        eventually(DEADLINE, "the CDR", || {
             (api.cdrs()?.len() == count).then_some(())
         })
     };
@@ -72,7 +71,7 @@ fn after_three_calls() -> Cluster {
         620,
     );
     let call = town.call(server, "4008");
-    eventually(SOON, "the caller waits", || {
+    eventually(DEADLINE, "the caller waits", || {
         (api.get("/v1/board").ok()?.json["total"]["waiting"] == 1).then_some(())
     });
     call.hang_up();
@@ -97,14 +96,14 @@ fn after_three_calls() -> Cluster {
     let outcome = json!({"id": "1", "type": "outcome", "call": id, "outcome": "order"});
     let answer = api.post("/v1/commands", &outcome).expect("an answer");
     assert!(answer.status < 300, "{}", answer.text);
-    eventually(SOON, "recorded audio", || {
+    eventually(DEADLINE, "recorded audio", || {
         api.get(&format!("/v1/recordings/{id}")).ok()?.json["length_ms"].as_u64()
     });
     call.hang_up();
     finished(2);
 
     let call = phone.call(server, "01020000099");
-    assert!(call.answered(SOON));
+    assert!(call.answered(DEADLINE));
     call_in("bridged");
     call.hang_up();
     finished(3);
@@ -239,22 +238,22 @@ fn supervisor_follows_a_figure_to_its_recording() {
     page.click("#use-token");
     page.fill("#token", &token);
     page.press("Enter");
-    page.shows(SOON, "Generated");
+    page.shows(DEADLINE, "Generated");
     page.assert_accessible("report");
     page.click("dl a");
-    page.shows(SOON, "Calls appear once they end");
+    page.shows(DEADLINE, "Calls appear once they end");
     page.assert_accessible("call-history");
     page.run("document.querySelector('audio').play()");
-    eventually(SOON, "the recording plays", || {
+    eventually(DEADLINE, "the recording plays", || {
         (page.run("document.querySelector('audio').currentTime > 0") == true).then_some(())
     });
 
     let token = cli(&cluster, "token create --role reader");
     let mut wall = Browser::start(&program, (1920, 1080));
     wall.open(&format!("{origin}/wall#token={token}"));
-    wall.shows(SOON, "80% in 20 s");
+    wall.shows(DEADLINE, "80% in 20 s");
     wall.assert_accessible("wallboard");
     let (id, _) = token.split_once('.').expect("an id and a secret");
     cli(&cluster, &format!("token revoke {id}"));
-    assert!(!wall.shows(SOON, "revoked").contains("Service level"));
+    assert!(!wall.shows(DEADLINE, "revoked").contains("Service level"));
 }

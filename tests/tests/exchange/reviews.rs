@@ -1,7 +1,6 @@
 //! Quality reviews from outside: a conversation through the CLI, and a recorded call in the browser.
 
 use std::fs;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_tests::api::Api;
@@ -9,9 +8,8 @@ use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file, verb};
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(30);
 const SECRET: &str = "0123456789abcdef0123";
 const SITE: &str = r#"
 [[client]]
@@ -63,14 +61,14 @@ fn token(cluster: &Cluster, role: &str) -> String {
 }
 
 fn get(api: &Api, path: &str) -> Value {
-    eventually(SOON, path, || {
+    eventually(DEADLINE, path, || {
         api.get(path).ok().filter(|response| response.status == 200)
     })
     .json
 }
 
 fn post(api: &Api, path: &str, body: &Value) -> Value {
-    eventually(SOON, path, || {
+    eventually(DEADLINE, path, || {
         api.post(path, body)
             .ok()
             .filter(|response| response.status == 200)
@@ -79,7 +77,7 @@ fn post(api: &Api, path: &str, body: &Value) -> Value {
 }
 
 fn newest(api: &Api, state: &str) -> String {
-    eventually(SOON, state, || {
+    eventually(DEADLINE, state, || {
         get(api, &format!("/v1/reviews?state={state}"))[0]["id"]
             .as_str()
             .map(str::to_owned)
@@ -189,7 +187,7 @@ fn a_conversation_is_sampled_scored_disputed_reported_and_erased() {
         "/v1/erasures",
         &json!({"number": "anna@example.org"}),
     );
-    eventually(SOON, "the review is erased", || {
+    eventually(DEADLINE, "the review is erased", || {
         (statuses() == [404; 3]).then_some(())
     });
     assert!(cli(&cluster, "review scores --output csv").ends_with("a1,1,850,1000,0"));
@@ -243,9 +241,9 @@ fn sampled_call(cluster: &Cluster, phone: &Phone) -> String {
         620,
     );
     let call = customer.call(server, "4008");
-    let offer = phone.incoming(0, SOON).expect("offered");
+    let offer = phone.incoming(0, DEADLINE).expect("offered");
     offer.answer();
-    eventually(SOON, "recorded audio", || {
+    eventually(DEADLINE, "recorded audio", || {
         let id = get(&api, "/v1/recordings")[0]["id"].as_str()?.to_owned();
         get(&api, &format!("/v1/recordings/{id}"))["length_ms"]
             .as_u64()
@@ -288,21 +286,21 @@ fn a_call_is_reviewed_calibrated_and_acknowledged_in_the_browser() {
     page.click("#waveform input");
     page.fill("#comment", "<b>语速太快</b>");
     page.click("#add-comment");
-    page.shows_in(SOON, "#comments ul", "<b>语速太快</b>");
+    page.shows_in(DEADLINE, "#comments ul", "<b>语速太快</b>");
     assert!(get(&api, &format!("/v1/reviews/{id}"))["comments"][0]["at_ms"].as_u64() > Some(1_000));
     rate(&mut page);
     page.reload();
-    page.shows_in(SOON, "#total", "85%");
+    page.shows_in(DEADLINE, "#total", "85%");
     page.click("#play");
-    eventually(SOON, "playback", || {
+    eventually(DEADLINE, "playback", || {
         (page.run("document.querySelector('#waveform input').value > 0") == true).then_some(())
     });
     page.assert_accessible("review");
     page.click("#submit-score");
-    page.shows_in(SOON, "#heading", "Scored");
+    page.shows_in(DEADLINE, "#heading", "Scored");
 
     page.click("#calibrate");
-    page.shows_in(SOON, "#heading", "Calibrating");
+    page.shows_in(DEADLINE, "#heading", "Calibrating");
     let calibration = format!("/v1/reviews/{}", newest(&api, "calibrating"));
     post(
         &api,
@@ -316,7 +314,7 @@ fn a_call_is_reviewed_calibrated_and_acknowledged_in_the_browser() {
     rate(&mut page);
     page.click("#submit-score");
     page.click("#close-calibration");
-    page.shows(SOON, "≠ Solves the problem");
+    page.shows(DEADLINE, "≠ Solves the problem");
     assert_eq!(
         get(&api, &calibration)["calibration"]["deviations_permille"],
         json!({"admin": -150, "sue": 150})
@@ -328,12 +326,12 @@ fn a_call_is_reviewed_calibrated_and_acknowledged_in_the_browser() {
     page.click("#message-1 button");
     page.type_text("No reply");
     page.click("#add-comment");
-    page.shows_in(SOON, "#message-1", "No reply");
+    page.shows_in(DEADLINE, "#message-1", "No reply");
     page.assert_accessible("review-conversation");
 
     page.run("sessionStorage.clear()");
     page.open(&format!("{}/review#token={agent}", api.base()));
-    page.shows_in(SOON, ".tiles", "85%");
+    page.shows_in(DEADLINE, ".tiles", "85%");
     assert_eq!(
         get(&api.with_token(&agent), "/v1/reviews")
             .as_array()

@@ -1,12 +1,9 @@
 //! A phone that moves from Wi-Fi to mobile data keeps its call, also across a failover.
 
-use std::time::Duration;
-
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(20);
 const ROAMER_HZ: u32 = 440;
 const DESK_HZ: u32 = 880;
 
@@ -59,7 +56,7 @@ impl MovedCall {
             (&desk_phone, &wifi)
         };
         let outgoing = from.call(cluster.service(0), to.user());
-        let incoming = to.incoming(0, SOON).expect("it rings");
+        let incoming = to.incoming(0, DEADLINE).expect("it rings");
         incoming.answer();
         let (roamer, desk) = if is_caller {
             (outgoing, incoming)
@@ -90,7 +87,7 @@ impl MovedCall {
         self.desk.hang_up();
         assert!(
             self.roamer
-                .ended(SOON)
+                .ended(DEADLINE)
                 .is_some_and(|view| view.ended_by_peer),
             "{}",
             self.case
@@ -101,7 +98,7 @@ impl MovedCall {
 fn assert_audio(roamer: &Call, desk: &Call, case: &str) {
     roamer.audio().forget();
     desk.audio().forget();
-    eventually(SOON, &format!("two-way audio: {case}"), || {
+    eventually(DEADLINE, &format!("two-way audio: {case}"), || {
         (roamer.audio().hears(DESK_HZ) && desk.audio().hears(ROAMER_HZ)).then_some(())
     });
 }
@@ -126,7 +123,7 @@ fn audio_probes_and_bye_follow_a_phone_to_its_new_address() {
     let held = calls.remove(0);
     assert_eq!(held.roamer.hold(), Some(200));
     eventually(
-        SOON,
+        DEADLINE,
         "the holding phone is probed at its new address",
         || (held.mobile.options_seen() > 0).then_some(()),
     );

@@ -1,15 +1,13 @@
 //! Scheduled reports after a long shutdown.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use strowger_tests::clock::{Clock, Moment};
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::mailboxes::mail_server;
 
-const SOON: Duration = Duration::from_secs(90);
 const REPORT: &str = r#"
 [[report]]
 name = "daily"
@@ -40,12 +38,12 @@ fn every_period_is_delivered_once_or_becomes_a_dead_letter() {
             .map(|(key, value)| (key.as_str(), value.as_str())),
     );
     cluster.restart_with(1, &environment);
-    eventually(SOON, "the date is confirmed", || {
+    eventually(DEADLINE, "the date is confirmed", || {
         (cluster.command(&["clock", "confirm", &later.date()]).0 == 0).then_some(())
     });
     let mut subjects = BTreeSet::new();
     let mut receive = || {
-        let mail = inbox.recv_timeout(SOON).expect("a report");
+        let mail = inbox.recv_timeout(DEADLINE).expect("a report");
         let subject = mail
             .iter()
             .find_map(|line| line.strip_prefix("Subject: "))
@@ -108,7 +106,7 @@ fn a_saved_report_runs_for_its_period_and_stores_no_personal_data() {
     let file = cluster
         .dir()
         .join(format!("n1/data/reports/daily/daily {day}.csv"));
-    let text = eventually(SOON, "the report is written", || {
+    let text = eventually(DEADLINE, "the report is written", || {
         cluster.command(&["clock", "confirm", &later.date()]);
         std::fs::read_to_string(&file).ok()
     });

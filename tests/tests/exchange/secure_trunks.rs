@@ -18,13 +18,12 @@ use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::kamailio::Kamailio;
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::unpacked::Unpacked;
 use tempfile::TempDir;
 
 use super::apart::{answers, hears};
 
-const SOON: Duration = Duration::from_secs(15);
 /// Both destinations are asked by OPTIONS every ten seconds.
 const ASKED: Duration = Duration::from_secs(40);
 
@@ -150,7 +149,7 @@ impl Phones {
         let before = self.baresip.tenths_of(440);
         call.audio().forget();
         hears(call, 620, what);
-        eventually(SOON, what, || {
+        eventually(DEADLINE, what, || {
             (self.baresip.tenths_of(440) >= before + 10).then_some(())
         });
         println!("  {what}: both hear each other");
@@ -159,7 +158,7 @@ impl Phones {
 
 /// The only call, in which nobody on the way can read or hear anything.
 fn secret_call(cluster: &Cluster) -> Value {
-    let call = eventually(SOON, "this is the only call", || {
+    let call = eventually(DEADLINE, "this is the only call", || {
         let mut calls = cluster.any_api().list("/v1/calls")?;
         calls.pop().filter(|_| calls.is_empty())
     });
@@ -236,27 +235,29 @@ fn talk_and_kill(cluster: &mut Cluster, mut phones: Phones) {
     let asterisk = SocketAddr::new(ASTERISK, 5_060);
     println!("2001 behind Asterisk calls 3001 behind Kamailio:");
     let call = phones.desk.call(asterisk, "3001");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     phones.hear_each_other(&call, "at first");
     secret_call(cluster);
     call.hang_up();
-    let is_told = phones.baresip.wait_for("CALL_CLOSED", SOON);
+    let is_told = phones.baresip.wait_for("CALL_CLOSED", DEADLINE);
     assert!(is_told, "{}", phones.baresip.log());
 
     println!("3001 calls 2001:");
     phones.baresip.dial(&format!("sip:2001@{KAMAILIO}"));
-    let taken = phones.desk.incoming(1, SOON).expect("it arrives there");
+    let taken = phones.desk.incoming(1, DEADLINE).expect("it arrives there");
     phones.hear_each_other(&taken, "at first");
     let node = node_number(&secret_call(cluster)["node"]).expect("a node has it");
     cluster.kill(node);
     println!("  node {node}, which has the call, is killed");
     phones.hear_each_other(&taken, "afterwards");
     phones.baresip.hang_up();
-    taken.ended(SOON).expect("Asterisk is told, and its phone");
+    taken
+        .ended(DEADLINE)
+        .expect("Asterisk is told, and its phone");
 
     println!("2001 calls 3001 by way of the next node:");
     let call = phones.desk.call(asterisk, "3001");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     phones.hear_each_other(&call, "at first");
     secret_call(cluster);
     call.hang_up();

@@ -13,9 +13,6 @@ use nix::unistd::Pid;
 use strowger_tests::poll::within_time;
 use strowger_tests::programs::{repository, run};
 
-/// Longest time for the script if nothing is missing.
-const QUICK: Duration = Duration::from_secs(3);
-
 fn setup(arguments: &[&str]) -> Command {
     let mut command = Command::new(repository().join("packaging/setup.sh"));
     command
@@ -66,7 +63,7 @@ fn full_cache(folder: &Path) -> String {
 }
 
 #[test]
-fn a_prepared_machine_is_left_alone_at_once() {
+fn prepared_machine_is_left_alone() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let cache = full_cache(folder.path());
     std::fs::create_dir_all(&cache).expect("a temporary folder");
@@ -81,10 +78,8 @@ fn a_prepared_machine_is_left_alone_at_once() {
             ("apt-get", "echo called >&2; exit 9"),
         ],
     );
-    let began = Instant::now();
     let (code, out, err) = run(&mut command);
     assert_eq!((code, out.as_str(), err.as_str()), (0, "", ""));
-    assert!(began.elapsed() < QUICK, "took {:?}", began.elapsed());
 
     let mut command = setup(&["run", "printenv", "ROCKSDB_LIB_DIR", "ROCKSDB_STATIC"]);
     command.env("STROWGER_CACHE", folder.path());

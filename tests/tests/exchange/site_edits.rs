@@ -5,10 +5,9 @@ use std::time::Duration;
 use serde_json::json;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phone, Policy};
+use strowger_tests::poll::DEADLINE;
 use strowger_tests::programs;
 use strowger_tests::terminal::Terminal;
-
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn run(cluster: &Cluster, line: &str) -> String {
     let (code, out, err) = cluster.command(&line.split(' ').collect::<Vec<_>>());
@@ -18,7 +17,7 @@ fn run(cluster: &Cluster, line: &str) -> String {
 
 fn press(screen: &mut Terminal, keys: &str, wanted: &str) {
     screen.send(keys);
-    let found = screen.wait(TIMEOUT, |text| text.contains(wanted));
+    let found = screen.wait(DEADLINE, |text| text.contains(wanted));
     assert!(found.is_some(), "{wanted}:\n{}", screen.text());
 }
 
@@ -57,7 +56,7 @@ fn concurrent_edits_all_survive_and_a_stale_file_does_not_undo_them() {
         press(&mut screen, "", "Apply?");
         assert!(screen.text().contains("- agent x0-x5"));
         screen.send(answer);
-        assert_eq!(screen.ended(TIMEOUT), Some(code));
+        assert_eq!(screen.ended(DEADLINE), Some(code));
         assert_eq!(cluster.command_list(&["agent", "list"]).len(), agents);
     }
 }

@@ -6,15 +6,12 @@ mod twilio;
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
-
-const SOON: Duration = Duration::from_secs(60);
 
 /// A counterpart, which is killed with the test.
 struct Process(Child);
@@ -64,7 +61,7 @@ impl Smsc {
     }
 
     fn deliver(&self, user: &str, from: &str, pdu: Value) {
-        eventually(SOON, "the PDU is acknowledged", || {
+        eventually(DEADLINE, "the PDU is acknowledged", || {
             self.offer(user, from, pdu.clone()).then_some(())
         });
     }
@@ -134,7 +131,7 @@ fn send(cluster: &Cluster, account: &str, to: &str, text: &str) -> String {
 #[track_caller]
 fn expect(cluster: &Cluster, number: &str, field: &str, expected: &[&str]) -> Vec<Value> {
     let (api, mut messages) = (cluster.any_api(), Vec::new());
-    let matched = strowger_tests::poll::within_time(SOON, || {
+    let matched = strowger_tests::poll::within_time(DEADLINE, || {
         messages.clear();
         for one in api
             .list(&format!(
@@ -160,7 +157,7 @@ fn expect(cluster: &Cluster, number: &str, field: &str, expected: &[&str]) -> Ve
 }
 
 fn expect_alarm(cluster: &Cluster, words: &str) {
-    eventually(SOON, words, || {
+    eventually(DEADLINE, words, || {
         cluster
             .any_api()
             .get("/v1/alarms")

@@ -6,9 +6,7 @@ use std::time::{Duration, Instant};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::message::{Message, audio_of, description};
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::within_time;
-
-const SOON: Duration = Duration::from_secs(15);
+use strowger_tests::poll::{DEADLINE, within_time};
 
 fn at(host: u8) -> IpAddr {
     IpAddr::from([127, 0, 0, host])
@@ -64,7 +62,7 @@ impl Stranger {
     /// Waits for a message that satisfies `fits`.
     fn next(&self, fits: impl Fn(&Message) -> bool) -> Message {
         let mut bytes = [0; 4_096];
-        let found = within_time(SOON, || {
+        let found = within_time(DEADLINE, || {
             let (length, _) = self.signals.recv_from(&mut bytes).ok()?;
             Message::parse(bytes.get(..length)?).filter(&fits)
         });
@@ -140,16 +138,16 @@ fn stranger_cannot_enter_call_of_silent_phone() {
     assert_eq!(silent.register(server, 600), Some(200));
     silent.set_policy(Policy::Ring);
     let call = caller.call(server, "1004");
-    let other = silent.incoming(0, SOON).expect("it rings");
+    let other = silent.incoming(0, DEADLINE).expect("it rings");
     other.answer();
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     // From now on it is silent. The next owner of the call has never received audio from it.
     other.audio().set_sending(false);
     // Its first packet may still be on its way.
     let stopped = std::time::Instant::now();
     let last = || call.audio().counts().last.unwrap_or(stopped);
     let quiet = || last().elapsed() > Duration::from_millis(300);
-    within_time(SOON, || quiet().then_some(())).expect("the last of its packets arrive");
+    within_time(DEADLINE, || quiet().then_some(())).expect("the last of its packets arrive");
     call.audio().reset();
     let (port, _) = audio_of(&other.peer_message().body).expect("a description");
     let stranger = socket(76);
@@ -159,14 +157,14 @@ fn stranger_cannot_enter_call_of_silent_phone() {
         }
         assert_eq!(heard(&stranger, Duration::from_millis(500)), 0, "{when}");
         other.audio().forget();
-        let hears = other.wait(SOON, |_| other.audio().hears(440));
+        let hears = other.wait(DEADLINE, |_| other.audio().hears(440));
         assert!(hears.is_some(), "the silent phone hears its caller {when}");
         let spoken = call.audio().counts().received;
         assert_eq!(spoken, 0, "nobody speaks for it {when}");
     };
     attack("at first");
     cluster.kill(victim);
-    let moved = other.wait(SOON, |_| {
+    let moved = other.wait(DEADLINE, |_| {
         other.audio().forget();
         within_time(Duration::from_secs(1), || {
             other.audio().hears(440).then_some(())
@@ -176,6 +174,6 @@ fn stranger_cannot_enter_call_of_silent_phone() {
     assert!(moved.is_some(), "the call goes on");
     attack("after the death of its node");
     other.audio().set_sending(true);
-    let heard = call.wait(SOON, |_| call.audio().hears(620));
+    let heard = call.wait(DEADLINE, |_| call.audio().hears(620));
     assert!(heard.is_some(), "the phone is heard once it speaks");
 }

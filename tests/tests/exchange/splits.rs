@@ -14,11 +14,11 @@ use strowger_tests::agent_calls::quantile;
 use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
 use strowger_tests::apart::{Apart, phones, phones_at, service};
 use strowger_tests::cluster::MUSIC_HZ;
+use strowger_tests::latency;
 use strowger_tests::phone::{Call, Phase, Phone};
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::talks::Talks;
 
-const SOON: Duration = Duration::from_secs(15);
 /// The exchange promises to refuse new work within this time; `MACHINE` is extra time for a
 /// busy machine.
 const REFUSAL_MAX: Duration = Duration::from_secs(1);
@@ -60,7 +60,7 @@ fn talk(node: u8, at: u8, calls: usize) -> Talks {
 
 fn hears(call: &Call, hz: u32, what: &str) {
     call.audio().forget();
-    call.wait(SOON, |_| call.audio().hears(hz))
+    call.wait(DEADLINE, |_| call.audio().hears(hz))
         .unwrap_or_else(|| panic!("{what}: {:?} {:?}", call.view(), call.audio().counts()));
 }
 
@@ -68,18 +68,17 @@ fn hears(call: &Call, hz: u32, what: &str) {
 fn is_refused(service: SocketAddr) {
     let stranger = Phone::new(phones(), "5550009", "", 700);
     let call = stranger.call(service, "4008");
-    let view = call.ended(SOON).expect("a caller is told something");
+    let view = call.ended(DEADLINE).expect("a caller is told something");
     let after = view.ended.expect("it ended") - view.began;
-    println!("  a new call was refused after {} ms", after.as_millis());
     assert_eq!(view.status, Some(503), "{view:?}");
-    assert!(after <= REFUSAL_MAX + MACHINE, "after {after:?}");
+    latency::record("a new call is refused", after, REFUSAL_MAX + MACHINE);
     let message = call.peer_message();
     assert!(message.header("Retry-After").is_some(), "{message:?}");
 }
 
 /// Checks that the phone sends its audio to another machine than this one.
 fn is_told(call: &Call, not: SocketAddr) {
-    call.wait(SOON, |view| {
+    call.wait(DEADLINE, |view| {
         view.peer_audio.is_some_and(|audio| audio.ip() != not.ip())
     })
     .unwrap_or_else(|| panic!("nobody told it: {:?}", call.view()));
@@ -89,7 +88,7 @@ fn is_told(call: &Call, not: SocketAddr) {
 /// every answered caller has one record, and no phone got two BYEs.
 fn settle(cluster: &Apart, answered: &[&Call], others: &[&Call]) -> Vec<Value> {
     cluster.wait_at_home();
-    eventually(SOON, "no call is left", || {
+    eventually(DEADLINE, "no call is left", || {
         cluster
             .any_api()
             .list("/v1/calls")?
@@ -116,7 +115,7 @@ fn settle(cluster: &Apart, answered: &[&Call], others: &[&Call]) -> Vec<Value> {
     for number in cluster.numbers() {
         // A node may learn some milliseconds late of the last entry.
         let api = cluster.api(number);
-        let same = within_time(SOON, || (api.cdrs()? == records).then_some(()));
+        let same = within_time(DEADLINE, || (api.cdrs()? == records).then_some(()));
         assert!(same.is_some(), "node {number} has other records");
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -163,11 +162,11 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
     let rung = phone(phones_at(1), there, "1004", 620);
     let ringing = Phone::new(phones(), "1003", &secret("1003"), 440);
     let unanswered = ringing.call(here, "1004");
-    let first_ring = rung.incoming(0, SOON).expect("it rings");
+    let first_ring = rung.incoming(0, DEADLINE).expect("it rings");
     let agent = phone(phones(), there, "1001", 700);
     let stranger = Phone::new(phones(), "5550001", "", 500);
     let waiting = stranger.call(here, "4008");
-    assert!(waiting.answered(SOON), "{:?}", waiting.view());
+    assert!(waiting.answered(DEADLINE), "{:?}", waiting.view());
     hears(&waiting, MUSIC_HZ, "who waits hears music");
 
     println!("node {lone}, the leader, is cut off");
@@ -194,11 +193,11 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
         cut_at.elapsed().as_millis()
     );
     let body = json!({ "id": "q2", "type": "agent_sign_in", "agent": "a1" });
-    eventually(SOON, "the agent signs in with the others", || {
+    eventually(DEADLINE, "the agent signs in with the others", || {
         let answer = cluster.api(others[0]).post("/v1/commands", &body);
         answer.ok().filter(|answer| answer.status < 300).map(drop)
     });
-    let offer = agent.incoming(0, SOON).expect("the call is offered");
+    let offer = agent.incoming(0, DEADLINE).expect("the call is offered");
     offer.answer();
     hears(&waiting, 700, "caller and agent talk");
     println!(
@@ -244,7 +243,8 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
         .iter()
         .filter(|end| end.id() != talked_to.id())
     {
-        end.ended(SOON).expect("the far end of who hung up is told");
+        end.ended(DEADLINE)
+            .expect("the far end of who hung up is told");
     }
     hears(talks, 620, "the other call talks on");
     hears(talked_to, 440, "both ways");
@@ -254,7 +254,7 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
         met_at.elapsed().as_millis(),
         talks.audio().counts().gap_max.as_millis()
     );
-    let lost = first_ring.ended(SOON);
+    let lost = first_ring.ended(DEADLINE);
     assert!(
         lost.is_some(),
         "who answered there is let go: {:?}",
@@ -262,18 +262,20 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
     );
     cluster.wait_at_home();
     assert_eq!(agent.calls().len(), 1, "one offer reached the agent");
-    let second_ring = rung.incoming(1, SOON).expect("the extension rings again");
+    let second_ring = rung
+        .incoming(1, DEADLINE)
+        .expect("the extension rings again");
     second_ring.answer();
-    assert!(unanswered.answered(SOON), "{:?}", unanswered.view());
+    assert!(unanswered.answered(DEADLINE), "{:?}", unanswered.view());
     hears(&unanswered, 620, "and is heard");
 
     near.end();
     talks.hang_up();
-    talked_to.ended(SOON).expect("it is told");
+    talked_to.ended(DEADLINE).expect("it is told");
     offer.hang_up();
-    waiting.ended(SOON).expect("it is told");
+    waiting.ended(DEADLINE).expect("it is told");
     second_ring.hang_up();
-    unanswered.ended(SOON).expect("it is told");
+    unanswered.ended(DEADLINE).expect("it is told");
     let answered: Vec<&Call> = near.ends[..4]
         .iter()
         .chain(&far.ends[..2])
@@ -283,7 +285,7 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
     let records = settle(&cluster, &answered, &heard);
     is_recorded_as_it_was(&records, &far.ends[0]);
     let later = ringing.call(here, "3001");
-    later.wait(SOON, |view| view.phase != Phase::Calling);
+    later.wait(DEADLINE, |view| view.phase != Phase::Calling);
     later.hang_up();
 }
 
@@ -311,12 +313,12 @@ fn hold_that_was_not_committed_has_no_effect() {
     hears(other, 440, "the called a second later");
     assert_eq!(one.hold(), Some(200));
     other
-        .wait(SOON, |_| other.audio().hears(MUSIC_HZ))
+        .wait(DEADLINE, |_| other.audio().hears(MUSIC_HZ))
         .expect("who is held hears music");
     assert_eq!(one.resume(), Some(200));
     hears(other, 440, "the called when he is held no more");
     one.hang_up();
-    other.ended(SOON).expect("it is told");
+    other.ended(DEADLINE).expect("it is told");
 }
 
 #[test]
@@ -332,7 +334,7 @@ fn observations_of_separated_nodes_are_merged() {
     let rung = phone(phones(), here, "1004", 620);
     let ringing = Phone::new(phones(), "1003", &secret("1003"), 440);
     let unanswered = ringing.call(here, "1004");
-    let ring = rung.incoming(0, SOON).expect("it rings");
+    let ring = rung.incoming(0, DEADLINE).expect("it rings");
 
     println!("no node reaches another");
     // A leader may still declare nodes down before it notices that it is alone.
@@ -356,7 +358,7 @@ fn observations_of_separated_nodes_are_merged() {
 
     println!("they meet again: who answered talks, who hung up has left");
     cluster.numbers().for_each(|number| cluster.rejoin(number));
-    let again = eventually(SOON, "who answered is connected, or rung anew", || {
+    let again = eventually(DEADLINE, "who answered is connected, or rung anew", || {
         let answered = unanswered.view().phase == Phase::Up;
         let again = rung.calls().into_iter().nth(1);
         (answered || again.is_some()).then_some(again)
@@ -367,17 +369,18 @@ fn observations_of_separated_nodes_are_merged() {
         Some(again) => {
             assert!(declared_down(&cluster) > down, "it rang twice");
             again.answer();
-            ring.ended(SOON).expect("the first ringing was taken back");
+            ring.ended(DEADLINE)
+                .expect("the first ringing was taken back");
         }
         None => assert_eq!(rung.calls().len(), 1, "it rang once"),
     }
     let ring = again.unwrap_or(ring);
-    assert!(unanswered.answered(SOON), "{:?}", unanswered.view());
+    assert!(unanswered.answered(DEADLINE), "{:?}", unanswered.view());
     hears(&unanswered, 620, "who answered is heard");
     hears(&ring, 440, "and hears");
     let left = talks.ends[2..].iter().find(|end| end.id() != other.id());
     let left = left.expect("each call has two ends");
-    left.ended(SOON)
+    left.ended(DEADLINE)
         .expect("the far end of who hung up is told");
     for end in [one, other] {
         assert!(end.view().ended.is_none(), "{:?}", end.view());
@@ -423,9 +426,9 @@ fn observations_of_separated_nodes_are_merged() {
     );
 
     one.hang_up();
-    other.ended(SOON).expect("it is told");
+    other.ended(DEADLINE).expect("it is told");
     ring.hang_up();
-    unanswered.ended(SOON).expect("it is told");
+    unanswered.ended(DEADLINE).expect("it is told");
     let records = settle(
         &cluster,
         &[&talks.ends[0], &talks.ends[1], &unanswered],
@@ -443,14 +446,14 @@ fn works(cluster: &Apart, least: usize, what: &str) {
         let call = stranger.call(service(*number), "4008");
         let answered = call.answered(Duration::from_secs(2));
         call.hang_up();
-        let view = call.ended(SOON).expect("a caller is told something");
+        let view = call.ended(DEADLINE).expect("a caller is told something");
         assert!(
             answered || view.status == Some(503) || view.status == Some(487),
             "{view:?}"
         );
         answered
     };
-    let serving = eventually(SOON, &format!("{what}: {least} nodes serve"), || {
+    let serving = eventually(DEADLINE, &format!("{what}: {least} nodes serve"), || {
         let serving: Vec<u8> = cluster.numbers().filter(serves).collect();
         (serving.len() >= least).then_some(serving)
     });
@@ -505,7 +508,7 @@ fn falls_silent(cluster: &Apart, node: u8, still: Duration) -> Vec<f64> {
             .expect("each call has two ends")
     };
     far(leaving)
-        .ended(SOON)
+        .ended(DEADLINE)
         .expect("the new owner ends the call");
     let talking: Vec<&Call> = talks
         .ends
@@ -531,7 +534,7 @@ fn falls_silent(cluster: &Apart, node: u8, still: Duration) -> Vec<f64> {
     cluster.wait_at_home();
     let back = woken.elapsed();
     let (mut relayed, quiet) = (from_old(far(unmoved)), Duration::from_millis(500));
-    eventually(SOON, "a call of others is relayed no more", || {
+    eventually(DEADLINE, "a call of others is relayed no more", || {
         std::thread::sleep(quiet);
         let before = std::mem::replace(&mut relayed, from_old(far(unmoved)));
         (before == relayed).then_some(())
@@ -565,11 +568,11 @@ fn falls_silent(cluster: &Apart, node: u8, still: Duration) -> Vec<f64> {
         end.hang_up();
     }
     for end in &talks.ends {
-        end.ended(SOON).expect("every end is told");
+        end.ended(DEADLINE).expect("every end is told");
         let view = end.view();
         assert!(view.byes <= 1, "{} BYEs: {view:?}", view.byes);
     }
-    let records = eventually(SOON, "each call has its record", || {
+    let records = eventually(DEADLINE, "each call has its record", || {
         let rows = cluster.any_api().cdrs();
         rows.filter(|rows| rows.len() >= before + CALLS)
     });

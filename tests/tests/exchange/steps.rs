@@ -8,10 +8,9 @@ use std::time::{Duration, Instant};
 
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::tone;
 
-const SOON: Duration = Duration::from_secs(15);
 /// The others need a second to notice and go on. The rest is for the machine of the test.
 const OUTAGE_MAX: Duration = Duration::from_secs(2);
 
@@ -146,7 +145,7 @@ impl Caller {
         let phone = Phone::new(address, &extension, &cluster.password(&extension), 440);
         assert_eq!(phone.register(server, 600), Some(200), "{step}");
         let call = phone.call(server, number);
-        assert!(call.answered(SOON), "{step}: {:?}", call.view());
+        assert!(call.answered(DEADLINE), "{step}: {:?}", call.view());
         Self {
             step,
             _phone: phone,
@@ -170,7 +169,7 @@ impl Caller {
 
     /// Waits until the caller hears a tone.
     fn hears(&self, hz: u32) {
-        let heard = self.call.wait(SOON, |_| self.call.audio().hears(hz));
+        let heard = self.call.wait(DEADLINE, |_| self.call.audio().hears(hz));
         let (step, counts) = (self.step, self.call.audio().counts());
         assert!(heard.is_some(), "{step}: {hz} Hz: {counts:?}");
     }
@@ -208,7 +207,7 @@ fn leave_message(cluster: &Cluster, server: SocketAddr) {
     caller.call.audio().dial("#");
     std::thread::sleep(Duration::from_secs(8));
     caller.call.hang_up();
-    eventually(SOON, "there is a message", || {
+    eventually(DEADLINE, "there is a message", || {
         (messages(cluster, "1004") == 1).then_some(())
     });
 }
@@ -272,7 +271,7 @@ fn callers_at_every_kind_of_step_are_asked_again() {
     // Two callers speak for a while, and the owner hears the message.
     std::thread::sleep(Duration::from_secs(4));
     let looked = caller((13, "4003"), ("look-up", Some(DONE_HZ)));
-    asked.recv_timeout(SOON).expect("the host is asked");
+    asked.recv_timeout(DEADLINE).expect("the host is asked");
     // Half of the number, and time for its commit.
     typed.call.audio().dial("12");
     std::thread::sleep(Duration::from_millis(1_200));
@@ -285,11 +284,11 @@ fn callers_at_every_kind_of_step_are_asked_again() {
     said.call.audio().dial("#");
     said.hears(AGAIN_HZ);
     message.call.audio().dial("#");
-    eventually(SOON, "the message is there", || {
+    eventually(DEADLINE, "the message is there", || {
         (messages(&cluster, "1005") == 1).then_some(())
     });
     survey.call.audio().dial("5");
-    let ended = survey.call.ended(SOON);
+    let ended = survey.call.ended(DEADLINE);
     assert!(ended.is_some(), "{:?}", survey.call.view());
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

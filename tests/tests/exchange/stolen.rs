@@ -6,10 +6,8 @@ use std::time::{Duration, Instant};
 
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phase, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::sipp::{Running, Sipp, authentication};
-
-use super::apart::SOON;
 
 /// Calls outside that the extension may have at once, and begin within an hour.
 const AT_ONCE: usize = 2;
@@ -100,16 +98,18 @@ fn an_answer_that_crosses_the_cancel_costs_a_minute() {
     let password = cluster.password("1001");
     let thief = Phone::at(address("127.0.0.61:5091"), "1001", &password, 700);
     let call = thief.call(cluster.service(0), "95550001");
-    call.wait(SOON, |view| view.phase == Phase::Ringing)
+    call.wait(DEADLINE, |view| view.phase == Phase::Ringing)
         .expect("the thief hears it ring");
-    let rings = carrier.incoming(0, SOON).expect("it rings there");
+    let rings = carrier.incoming(0, DEADLINE).expect("it rings there");
     call.hang_up();
-    let told = rings.ended(SOON).expect("the carrier is told");
+    let told = rings.ended(DEADLINE).expect("the carrier is told");
     assert!(told.answered.is_some() && told.ended_by_peer, "{told:?}");
-    let record = eventually(SOON, "the call is over", || cluster.any_api().cdrs()?.pop());
+    let record = eventually(DEADLINE, "the call is over", || {
+        cluster.any_api().cdrs()?.pop()
+    });
     assert_eq!(record["disposition"], "abandoned", "{record:#}");
     let next = thief.call(cluster.service(0), "95550001");
-    let refused = next.ended(SOON).expect("no minute is left");
+    let refused = next.ended(DEADLINE).expect("no minute is left");
     assert_eq!(refused.status, Some(403));
 }
 

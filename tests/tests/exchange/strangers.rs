@@ -9,9 +9,8 @@ use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::message::{Algorithm, Message, authorization, description};
 use strowger_tests::phone::{Phase, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(10);
 const RESEND: Duration = Duration::from_millis(500);
 /// All nodes hold a source back after this time, or let it in again.
 const TOLD_MAX: Duration = Duration::from_secs(1);
@@ -65,7 +64,7 @@ impl Writer {
 
     /// Sends a request. Returns the final response of `server`, after acknowledging it.
     fn ask(&self, server: SocketAddr, request: &Message) -> Message {
-        let until = Instant::now() + SOON;
+        let until = Instant::now() + DEADLINE;
         let (call_id, mut sent) = (request.call_id(), None::<Instant>);
         let mut buffer = [0; 65_536];
         while Instant::now() < until {
@@ -148,7 +147,7 @@ fn wait_listed(cluster: &Cluster, source: &str, is_listed: bool) {
 
 /// Waits until all nodes have the same site.
 fn wait_for_site(cluster: &Cluster) {
-    eventually(SOON, "all nodes have the new passwords", || {
+    eventually(DEADLINE, "all nodes have the new passwords", || {
         let version = |api: &Api| api.get("/v1/site").ok()?.json["version"].as_u64();
         let apis = cluster.apis();
         let versions: BTreeSet<_> = apis.iter().map(version).collect();
@@ -196,7 +195,7 @@ fn is_held_back_everywhere(cluster: &Cluster, guesser: &Writer, elsewhere: Socke
         own.expect("every node holds an address")
     });
     let all_answer = || (answering(4, &one_each) == one_each.len()).then_some(());
-    eventually(SOON, "every node answers", all_answer);
+    eventually(DEADLINE, "every node answers", all_answer);
     for (verb, is_heard) in [("add", false), ("lift", true)] {
         let (code, _, err) = cluster.command(&["ban", verb, "127.0.3.4"]);
         assert_eq!(code, 0, "{err}");
@@ -272,7 +271,7 @@ fn changed_password_holds_at_nodes_that_knew_the_old_one() {
         wait_for_site(&cluster);
         for server in cluster.sip().iter().copied() {
             // The version of the site is seen a moment before its passwords.
-            eventually(SOON, "the node has the password", || {
+            eventually(DEADLINE, "the node has the password", || {
                 (writer.log_in(server, ("30001", word)) == 200).then_some(())
             });
         }
@@ -298,7 +297,7 @@ fn repeated_register_gets_the_same_challenge_and_counts_once() {
         writer.ask(server, &writer.request("REGISTER", &uri, &other));
     }
     let told = eventually(
-        SOON,
+        DEADLINE,
         "the log tells of a phone that does not answer",
         || {
             let mut lines = cluster.log(cluster.holder(server)).into_iter();
@@ -422,7 +421,7 @@ fn accounts_stay_secret_and_digest_answers_count_once() {
         };
         log.into_iter().filter(about).collect()
     };
-    let lines = eventually(Duration::from_secs(25), "the guesses are summed up", || {
+    let lines = eventually(DEADLINE, "the guesses are summed up", || {
         Some(told()).filter(|lines| {
             let counts = lines
                 .iter()
@@ -458,7 +457,7 @@ fn carrier_gets_through_among_calls_forged_in_its_name() {
         let mut codes = alarms.iter().map(|alarm| &alarm["code"]);
         codes.any(|code| code == "SW0653").then_some(())
     };
-    eventually(2 * SOON, "the forged calls are noticed", is_doubted);
+    eventually(DEADLINE, "the forged calls are noticed", is_doubted);
     let statuses = [(); 6].map(|()| {
         forge_for_a_second();
         carrier.status(server, &call(&carrier))
@@ -489,14 +488,14 @@ fn hidden_number_is_recorded_and_shown_to_no_phone() {
     let again = hidden(writer.request("INVITE", &uri, anonymous)).with("Authorization", value);
     let all = writer.socket.send_to(&again.bytes(), server);
     all.expect("loopback takes it");
-    let rung = callee.incoming(0, SOON).expect("the colleague is rung");
+    let rung = callee.incoming(0, DEADLINE).expect("the colleague is rung");
     let seen = String::from_utf8_lossy(&rung.peer_message().bytes()).into_owned();
     assert!(!seen.contains("1001"), "{seen}");
     assert!(seen.contains("anonymous.invalid"), "{seen}");
     rung.hang_up();
-    rung.wait(SOON, |view| view.phase == Phase::Ended)
+    rung.wait(DEADLINE, |view| view.phase == Phase::Ended)
         .expect("it ends");
-    eventually(SOON, "the record has the number", || {
+    eventually(DEADLINE, "the record has the number", || {
         let records = cluster.any_api().cdrs()?;
         records
             .iter()

@@ -9,9 +9,9 @@ use strowger_tests::apart::site::passwords;
 use strowger_tests::apart::{Apart, service};
 use strowger_tests::cluster::node_number;
 use strowger_tests::phone::{Call, Changes, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::apart::{SOON, answers, hears, phone, site};
+use super::apart::{answers, hears, phone, site};
 
 /// How long a phone takes to answer a re-INVITE: longer than a dead node goes unnoticed, but not until a redial.
 const SLOW: Duration = Duration::from_secs(3);
@@ -27,12 +27,12 @@ struct Talk {
 impl Talk {
     /// The call continues in a new dialog, in which the phone then hangs up.
     fn assert_redialled(&self, cluster: &Apart) {
-        let redial = self.phone.incoming(1, SOON).expect("a second INVITE");
+        let redial = self.phone.incoming(1, DEADLINE).expect("a second INVITE");
         hears(&redial, 440, &self.number);
         self.ends[0].audio().forget();
         hears(&self.ends[0], 620, &self.number);
         redial.hang_up();
-        self.ends[0].ended(SOON).expect("the caller gets a BYE");
+        self.ends[0].ended(DEADLINE).expect("the caller gets a BYE");
         one_record(cluster, &self.number);
     }
 
@@ -48,8 +48,8 @@ impl Talk {
         answers(&called);
         called.set_changes(changes);
         let call = caller.call(dying, number);
-        assert!(call.answered(SOON), "{number}: {:?}", call.view());
-        let other = called.incoming(0, SOON).expect("it was answered there");
+        assert!(call.answered(DEADLINE), "{number}: {:?}", call.view());
+        let other = called.incoming(0, DEADLINE).expect("it was answered there");
         hears(&call, 620, number);
         hears(&other, 440, number);
         Self {
@@ -63,7 +63,7 @@ impl Talk {
 /// Checks that the call leaves one record.
 pub(super) fn one_record(cluster: &Apart, number: &str) {
     let own = |row: &Value| row["to"] == number;
-    let rows = eventually(SOON, &format!("{number} has its record"), || {
+    let rows = eventually(DEADLINE, &format!("{number} has its record"), || {
         let rows: Vec<Value> = cluster.any_api().cdrs()?.into_iter().filter(own).collect();
         (!rows.is_empty()).then_some(rows)
     });
@@ -111,7 +111,9 @@ fn phones_that_refuse_the_move_are_asked_again_or_ended() {
             talk.number
         );
     }
-    let told = forgetful.ends[0].ended(SOON).expect("the caller is told");
+    let told = forgetful.ends[0]
+        .ended(DEADLINE)
+        .expect("the caller is told");
     assert!(told.ended_by_peer, "{told:?}");
     one_record(&cluster, &forgetful.number);
     println!("{} knew its call no more: ended", forgetful.number);
@@ -132,7 +134,7 @@ fn phones_that_refuse_the_move_are_asked_again_or_ended() {
     assert_eq!(changing.ends[1].resume(), Some(200), "and resume");
     for talk in [changing, failing] {
         talk.ends[1].hang_up();
-        talk.ends[0].ended(SOON).expect("the caller is told");
+        talk.ends[0].ended(DEADLINE).expect("the caller is told");
         one_record(&cluster, &talk.number);
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -164,8 +166,8 @@ fn phone_busy_with_offer_of_dead_node_is_asked_again() {
     answers(&called);
     called.set_changes(Changes::Slow(SLOW));
     let call = caller.call(service(1), "1002");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    let other = called.incoming(0, SOON).expect("it was answered there");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    let other = called.incoming(0, DEADLINE).expect("it was answered there");
     let ends = [(&call, 620), (&other, 440)];
     for (end, hz) in ends {
         hears(end, hz, "before");
@@ -174,7 +176,7 @@ fn phone_busy_with_offer_of_dead_node_is_asked_again() {
     let drained = cluster.id(1).to_string();
     let (code, _, err) = cluster.command(&["node", "drain", &drained, "--within-s", "0"]);
     assert!(code == 0 || err.contains("SW0913"), "{err}");
-    let holder = eventually(SOON, "another node has the call, and says so", || {
+    let holder = eventually(DEADLINE, "another node has the call, and says so", || {
         let calls = cluster.any_api().list("/v1/calls")?;
         let holder = node_number(&calls.first()?["node"])?;
         (holder != cluster.id(1) && called.changes_seen() == 1).then_some(holder)
@@ -182,7 +184,7 @@ fn phone_busy_with_offer_of_dead_node_is_asked_again() {
     let victim = cluster.machine(holder).expect("one of them");
     println!("node {victim} is killed while its offer waits for an answer");
     let killed_at = cluster.kill(victim);
-    eventually(SOON, "the next offer comes too early", || {
+    eventually(DEADLINE, "the next offer comes too early", || {
         (called.changes_seen() > 1 && killed_at.elapsed() < SLOW).then_some(())
     });
     for (end, _) in ends {
@@ -202,7 +204,7 @@ fn phone_busy_with_offer_of_dead_node_is_asked_again() {
         assert_eq!(end.resume(), Some(200), "and resume");
     }
     other.hang_up();
-    call.ended(SOON).expect("the caller is told");
+    call.ended(DEADLINE).expect("the caller is told");
     one_record(&cluster, "1002");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -5,12 +5,10 @@ use std::time::Duration;
 use serde_json::Value;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::carrier;
 use crate::quorum_loss::service_of;
-
-const SOON: Duration = Duration::from_secs(30);
 
 /// The first destination is dead, and all extensions present one number.
 const TRUNK: &str = r#"
@@ -53,7 +51,7 @@ fn start() -> (Cluster, Phone, Phone) {
 }
 
 fn await_alarm(cluster: &Cluster, node: u64, code: &str) {
-    eventually(SOON, code, || {
+    eventually(DEADLINE, code, || {
         cluster
             .api(node)
             .list("/v1/alarms")?
@@ -66,7 +64,7 @@ fn assert_audio(extension: &Call, psap: &Call) {
     for (call, hz) in [(extension, 700), (psap, 440)] {
         call.audio().forget();
         assert!(
-            call.wait(SOON, |_| call.audio().hears(hz)).is_some(),
+            call.wait(DEADLINE, |_| call.audio().hears(hz)).is_some(),
             "{:?}",
             call.view()
         );
@@ -75,7 +73,7 @@ fn assert_audio(extension: &Call, psap: &Call) {
 
 /// Called number and disposition of each CDR, once node 1 has committed its whole journal.
 fn committed(cluster: &Cluster, count: usize) -> Vec<String> {
-    let cdrs: Vec<Value> = eventually(SOON, "the journal is committed", || {
+    let cdrs: Vec<Value> = eventually(DEADLINE, "the journal is committed", || {
         cluster.api(1).cdrs().filter(|cdrs| cdrs.len() >= count)
     });
     let text = |cdr: &Value| format!("{} {}", cdr["to"], cdr["disposition"]).replace('"', "");
@@ -88,7 +86,7 @@ fn emergency_call_and_callback_work_without_quorum() {
     let (of_second, moved) = (service_of(&cluster, 2), service_of(&cluster, 3));
     assert_eq!(phone.register(of_second, 600), Some(200));
     cluster.kill(3);
-    eventually(SOON, "the addresses move", || {
+    eventually(DEADLINE, "the addresses move", || {
         (cluster.holder(moved) != 3).then_some(())
     });
     let mut held = cluster.sip().to_vec();
@@ -97,7 +95,7 @@ fn emergency_call_and_callback_work_without_quorum() {
     await_alarm(&cluster, 1, "SW0605");
     let status = |from: &Phone, to| {
         from.call(held[0], to)
-            .ended(SOON)
+            .ended(DEADLINE)
             .expect("the test has set it up")
             .status
     };
@@ -110,11 +108,11 @@ fn emergency_call_and_callback_work_without_quorum() {
     assert_eq!(status(&impostor, "112"), Some(401));
 
     let call = phone.call(held[0], "112");
-    let answered = psap.incoming(1, SOON).expect("it rings at the service");
+    let answered = psap.incoming(1, DEADLINE).expect("it rings at the service");
     assert_audio(&call, &answered);
     await_alarm(&cluster, 1, "SW0681");
     call.hang_up();
-    answered.ended(SOON).expect("the BYE is passed on");
+    answered.ended(DEADLINE).expect("the BYE is passed on");
     assert_eq!(status(&phone, "1002"), Some(503));
 
     // The phone is registered at a dead node. One callback for each address shows that none is rebalanced away.
@@ -122,24 +120,26 @@ fn emergency_call_and_callback_work_without_quorum() {
         let before = phone.calls().len();
         let callback = psap.call(*address, "4008");
         (
-            phone.incoming(before, SOON).expect("the callback rings"),
+            phone
+                .incoming(before, DEADLINE)
+                .expect("the callback rings"),
             callback,
         )
     });
     let callbacks: Vec<(Call, Call)> = callbacks.collect();
-    eventually(SOON, "REGISTER is answered", || {
+    eventually(DEADLINE, "REGISTER is answered", || {
         phone.register(held[0], 600).filter(|status| *status == 200)
     });
     cluster.restart_alone(2);
     cluster.restart_alone(3);
     assert_eq!(committed(&cluster, 1), ["112 answered"]);
     for ((answered, callback), address) in callbacks.iter().zip(&held) {
-        eventually(SOON, "the address stays", || {
+        eventually(DEADLINE, "the address stays", || {
             (cluster.holder(*address) == 1).then_some(())
         });
         assert_audio(answered, callback);
         callback.hang_up();
-        answered.ended(SOON).expect("the BYE is passed on");
+        answered.ended(DEADLINE).expect("the BYE is passed on");
     }
     assert_eq!(
         committed(&cluster, 1 + held.len())[1..],
@@ -160,7 +160,7 @@ fn journal_survives_a_crash_during_the_call() {
     let call = phone.call(service, "112");
     assert_audio(
         &call,
-        &psap.incoming(0, SOON).expect("it rings at the service"),
+        &psap.incoming(0, DEADLINE).expect("it rings at the service"),
     );
     cluster.kill(1);
     cluster.restart_all_with(&[]);
@@ -170,7 +170,7 @@ fn journal_survives_a_crash_during_the_call() {
 #[test]
 fn survivor_registers_at_the_carrier_for_the_callback() {
     let (mut cluster, carrier, phone) = carrier::start(120, "auth = \"register\"");
-    let contact = eventually(SOON, "the trunk registers", || carrier.contacts().pop());
+    let contact = eventually(DEADLINE, "the trunk registers", || carrier.contacts().pop());
     let registered = cluster
         .sip()
         .iter()
@@ -182,12 +182,12 @@ fn survivor_registers_at_the_carrier_for_the_callback() {
     }
     // At once: the lease has not run out yet.
     let call = phone.call(service, "112");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
-    eventually(SOON, "the contact moves", || {
+    eventually(DEADLINE, "the contact moves", || {
         carrier.contacts().pop().filter(|now| *now != contact)
     });
-    let status = |number| carrier.call(carrier::border(), number, SOON);
+    let status = |number| carrier.call(carrier::border(), number, DEADLINE);
     assert_eq!(
         (status("+4930555401002"), status("+4930555401001")),
         (Some(503), Some(200))

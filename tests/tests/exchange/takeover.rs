@@ -12,11 +12,10 @@ use strowger_tests::agent_calls::quantile;
 use strowger_tests::api::Api;
 use strowger_tests::cluster::{Cluster, MUSIC_HZ, node_number};
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
+use strowger_tests::process::use_production_leases;
 use strowger_tests::sipp::Sipp;
 use strowger_tests::talks::Talks;
-
-const SOON: Duration = Duration::from_secs(15);
 
 fn local(last: u8) -> IpAddr {
     IpAddr::from([127, 0, 0, last])
@@ -37,7 +36,7 @@ fn records_from(api: &Api, number: &str) -> Vec<Value> {
 }
 
 fn one_record(api: &Api, number: &str, disposition: &str) {
-    let rows = eventually(SOON, &format!("{number} has its record"), || {
+    let rows = eventually(DEADLINE, &format!("{number} has its record"), || {
         let rows = records_from(api, number);
         (!rows.is_empty()).then_some(rows)
     });
@@ -62,9 +61,9 @@ fn calls_in_every_state_outlive_their_node() {
     println!("an extension rings, and its caller waits for the answer");
     let (ringing, rung) = (phone("1003", 440), phone("1004", 620));
     let unanswered = ringing.call(dying, "1004");
-    let first_ring = rung.incoming(0, SOON).expect("it rings");
+    let first_ring = rung.incoming(0, DEADLINE).expect("it rings");
     unanswered
-        .wait(SOON, |view| view.phase == Phase::Ringing)
+        .wait(DEADLINE, |view| view.phase == Phase::Ringing)
         .expect("the caller hears it ring");
 
     println!("a caller holds, another is held");
@@ -74,11 +73,11 @@ fn calls_in_every_state_outlive_their_node() {
         talk: None,
     });
     let holding = holder.call(dying, "1006");
-    assert!(holding.answered(SOON), "{:?}", holding.view());
-    let held_call = held.incoming(0, SOON).expect("it was answered there");
+    assert!(holding.answered(DEADLINE), "{:?}", holding.view());
+    let held_call = held.incoming(0, DEADLINE).expect("it was answered there");
     assert_eq!(holding.hold(), Some(200));
     held_call
-        .wait(SOON, |_| held_call.audio().hears(MUSIC_HZ))
+        .wait(DEADLINE, |_| held_call.audio().hears(MUSIC_HZ))
         .expect("who is held hears music");
 
     println!("a caller of the queue is being offered to an agent");
@@ -87,8 +86,8 @@ fn calls_in_every_state_outlive_their_node() {
     assert_eq!(code, 0, "{err}");
     let waiter = Phone::new(local(82), "5550001", "", 500);
     let queued = waiter.call(dying, "4008");
-    assert!(queued.answered(SOON), "{:?}", queued.view());
-    let offer = agent.incoming(0, SOON).expect("the call is offered");
+    assert!(queued.answered(DEADLINE), "{:?}", queued.view());
+    let offer = agent.incoming(0, DEADLINE).expect("the call is offered");
 
     println!("node {victim}, the leader, is killed");
     for call in [&holding, &held_call, &queued] {
@@ -96,41 +95,44 @@ fn calls_in_every_state_outlive_their_node() {
     }
     let killed_at = cluster.kill(victim);
 
-    let again = agent.incoming(1, SOON).expect("offered again");
+    let again = agent.incoming(1, DEADLINE).expect("offered again");
     println!(
         "  the agent's phone rings again {} ms after the kill",
         killed_at.elapsed().as_millis()
     );
-    offer.ended(SOON).expect("the first ringing was cancelled");
+    offer
+        .ended(DEADLINE)
+        .expect("the first ringing was cancelled");
     again.answer();
     queued
-        .wait(SOON, |_| queued.audio().hears(700))
+        .wait(DEADLINE, |_| queued.audio().hears(700))
         .expect("caller and agent talk");
     again
-        .wait(SOON, |_| again.audio().hears(500))
+        .wait(DEADLINE, |_| again.audio().hears(500))
         .expect("agent and caller talk");
 
-    let second_ring = rung.incoming(1, SOON).expect("the extension rings again");
+    let second_ring = rung
+        .incoming(1, DEADLINE)
+        .expect("the extension rings again");
     first_ring
-        .ended(SOON)
+        .ended(DEADLINE)
         .expect("the first ringing was cancelled");
     second_ring.answer();
-    assert!(unanswered.answered(SOON), "{:?}", unanswered.view());
-    let talk_began = Instant::now();
+    assert!(unanswered.answered(DEADLINE), "{:?}", unanswered.view());
     unanswered
-        .wait(SOON, |_| unanswered.audio().hears(620))
+        .wait(DEADLINE, |_| unanswered.audio().hears(620))
         .expect("the extension is heard");
     second_ring
-        .wait(SOON, |_| second_ring.audio().hears(440))
+        .wait(DEADLINE, |_| second_ring.audio().hears(440))
         .expect("the caller is heard");
 
     held_call.audio().forget();
     held_call
-        .wait(SOON, |_| held_call.audio().hears(MUSIC_HZ))
+        .wait(DEADLINE, |_| held_call.audio().hears(MUSIC_HZ))
         .expect("who is held hears music still");
     assert_eq!(holding.resume(), Some(200));
     held_call
-        .wait(SOON, |_| held_call.audio().hears(440))
+        .wait(DEADLINE, |_| held_call.audio().hears(440))
         .expect("and then the caller again");
     println!(
         "  the held party heard nothing for {} ms",
@@ -139,12 +141,11 @@ fn calls_in_every_state_outlive_their_node() {
 
     println!("each call is ended by another side, and leaves one record");
     second_ring.hang_up();
-    unanswered.ended(SOON).expect("the caller is told");
-    assert!(talk_began.elapsed() < SOON);
+    unanswered.ended(DEADLINE).expect("the caller is told");
     holding.hang_up();
-    held_call.ended(SOON).expect("the other side is told");
+    held_call.ended(DEADLINE).expect("the other side is told");
     again.hang_up();
-    queued.ended(SOON).expect("the caller is told");
+    queued.ended(DEADLINE).expect("the caller is told");
     for number in ["1003", "1005", "5550001"] {
         one_record(&api, number, "answered");
     }
@@ -163,7 +164,7 @@ fn calls_in_every_state_outlive_their_node() {
 
     println!("the node comes back, and takes its share again");
     cluster.restart(victim);
-    eventually(SOON, "every node holds addresses", || {
+    eventually(DEADLINE, "every node holds addresses", || {
         let nodes = api.list("/v1/nodes")?;
         let fair = nodes.iter().all(|node| {
             let held = node["service_addresses"].as_array();
@@ -224,7 +225,7 @@ fn a_node_is_taken_out_of_service_under_calls_and_comes_back() {
     assert_eq!(calls_of(&cluster), Some(CALLS as u64));
     let (code, _, err) = cluster.command(&["node", "drain", &name]);
     assert_eq!(code, 0, "{err}");
-    eventually(SOON, "the node has no calls any more", || {
+    eventually(DEADLINE, "the node has no calls any more", || {
         (calls_of(&cluster)? == 0).then_some(())
     });
     std::thread::sleep(Duration::from_secs(2));
@@ -245,14 +246,14 @@ fn a_node_is_taken_out_of_service_under_calls_and_comes_back() {
     talks.gaps();
     talks.end();
     let api = cluster.api(node);
-    let records = eventually(SOON, "each call has its record", || {
+    let records = eventually(DEADLINE, "each call has its record", || {
         api.cdrs().filter(|rows| rows.len() >= CALLS)
     });
     assert_eq!(records.len(), CALLS);
     for record in &records {
         assert_eq!(record["disposition"], "answered", "{record:#}");
     }
-    eventually(SOON, "the node holds addresses again", || {
+    eventually(DEADLINE, "the node holds addresses again", || {
         let held = cluster.sip().iter();
         let own = held.filter(|address| cluster.holder(**address) == node);
         (own.count() == 2).then_some(())
@@ -281,7 +282,7 @@ fn callers_of_a_drained_address_reach_its_new_holder() {
         .timeout(Duration::from_secs(90))
         .start();
     for turn in 1..=2 {
-        eventually(SOON, "callers go on coming", || {
+        eventually(DEADLINE, "callers go on coming", || {
             (callers.counts().created > 100 * turn).then_some(())
         });
         let holder = cluster.holder(service).to_string();
@@ -293,7 +294,7 @@ fn callers_of_a_drained_address_reach_its_new_holder() {
     // A repeated answer to its INVITE makes SIPp give up its BYE, and count the call as failed. So
     // the answers are counted.
     let is_answer = |line: &&str| line.contains("1 INVITE") && line.contains("SIP/2.0 200");
-    let all = within_time(4 * SOON, || {
+    let all = within_time(DEADLINE, || {
         let messages = callers.messages();
         let answers = messages.lines().filter(is_answer);
         let answered: BTreeSet<_> = answers.filter_map(|line| line.split('\t').nth(4)).collect();
@@ -332,9 +333,9 @@ fn stands_still(cluster: &mut Cluster, node: u64, still: Duration) {
     let came = received(&talks).into_iter().zip(at_waking);
     let burst = came.map(|(now, then)| now - then).max().unwrap_or(0);
     for end in &leaving {
-        end.ended(SOON).expect("who hung up is let go");
+        end.ended(DEADLINE).expect("who hung up is let go");
     }
-    eventually(SOON, "the other two are told", || {
+    eventually(DEADLINE, "the other two are told", || {
         let ended = talks.ends.iter().filter(|end| end.view().ended.is_some());
         (ended.count() == 4).then_some(())
     });
@@ -342,7 +343,7 @@ fn stands_still(cluster: &mut Cluster, node: u64, still: Duration) {
     talks.calls = CALLS - 2;
     assert_eq!(talks.ends.len(), 2 * talks.calls, "nobody else was ended");
     for end in &talks.ends {
-        eventually(SOON, "everybody is heard again", || {
+        eventually(DEADLINE, "everybody is heard again", || {
             let last = end.audio().counts().last?;
             (last > woken + Duration::from_millis(300)).then_some(())
         });
@@ -353,12 +354,12 @@ fn stands_still(cluster: &mut Cluster, node: u64, still: Duration) {
         quantile(&talks.gaps(), 1.0),
     );
     assert!(burst <= BURST_MAX, "{burst} packets of what was missed");
-    eventually(SOON, "the node is up", || {
+    eventually(DEADLINE, "the node is up", || {
         let nodes = cluster.any_api().list("/v1/nodes")?;
         nodes.iter().all(|node| node["state"] == "up").then_some(())
     });
     talks.end();
-    let records = eventually(SOON, "each call has its record", || {
+    let records = eventually(DEADLINE, "each call has its record", || {
         let rows = cluster.any_api().cdrs();
         rows.filter(|rows| rows.len() >= before + CALLS)
     });
@@ -370,6 +371,7 @@ fn stands_still(cluster: &mut Cluster, node: u64, still: Duration) {
 
 #[test]
 fn a_node_that_stands_still_steps_back_in() {
+    use_production_leases();
     let mut cluster = Cluster::start("takeover.toml");
     // Another node that stands still for long is among the tests of splits.
     for (still_ms, leads) in [(300, false), (4_000, true)] {
@@ -383,6 +385,7 @@ fn a_node_that_stands_still_steps_back_in() {
 #[test]
 #[ignore = "make test-long PART=load"]
 fn how_long_a_hundred_calls_hear_nothing_when_their_node_dies() {
+    use_production_leases();
     let asked = std::env::var("STROWGER_CALLS").ok();
     let calls = asked.and_then(|text| text.parse().ok()).unwrap_or(CALLS);
     let mut cluster = Cluster::start("takeover.toml");
@@ -414,7 +417,7 @@ fn how_long_a_hundred_calls_hear_nothing_when_their_node_dies() {
             );
         }
         cluster.restart(victim);
-        eventually(SOON, "the node is up again", || {
+        eventually(DEADLINE, "the node is up again", || {
             let nodes = cluster.any_api().list("/v1/nodes")?;
             nodes.iter().all(|node| node["state"] == "up").then_some(())
         });
@@ -430,6 +433,7 @@ fn how_long_a_hundred_calls_hear_nothing_when_their_node_dies() {
 #[test]
 #[ignore = "make test-long PART=failover"]
 fn phone_whose_answer_was_lost_is_not_taken_for_busy() {
+    use_production_leases();
     let mut cluster = Cluster::start("basic.toml");
     let victim = cluster.leader();
     let survivor = victim % 3 + 1;
@@ -442,26 +446,26 @@ fn phone_whose_answer_was_lost_is_not_taken_for_busy() {
     let (caller, called) = (phone("1003", 440), phone("1004", 620));
     called.set_policy(Policy::OneLine);
     let call = caller.call(dying, "1004");
-    let ring = called.incoming(0, SOON).expect("it rings");
-    call.wait(SOON, |view| view.phase == Phase::Ringing)
+    let ring = called.incoming(0, DEADLINE).expect("it rings");
+    call.wait(DEADLINE, |view| view.phase == Phase::Ringing)
         .expect("the caller hears it ring");
 
     println!("its answer reaches node {victim}, which does not live to read it");
     cluster.signal(victim, Signal::SIGSTOP);
     ring.answer();
     cluster.kill(victim);
-    let again = called.incoming(1, SOON);
+    let again = called.incoming(1, DEADLINE);
     let again = again.unwrap_or_else(|| panic!("it rings again: {:?}", call.view()));
     assert_eq!(again.view().phase, Phase::Ringing, "{:?}", again.view());
-    let first = ring.ended(SOON).expect("the first call is over");
+    let first = ring.ended(DEADLINE).expect("the first call is over");
     assert!(first.ended_by_peer, "{first:?}");
     again.answer();
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     for (end, hz) in [(&call, 620), (&again, 440)] {
-        end.wait(SOON, |_| end.audio().hears(hz))
+        end.wait(DEADLINE, |_| end.audio().hears(hz))
             .unwrap_or_else(|| panic!("{hz} Hz is heard: {:?}", end.view()));
     }
     call.hang_up();
-    again.ended(SOON).expect("it is told");
+    again.ended(DEADLINE).expect("it is told");
     one_record(&cluster.api(survivor), "1003", "answered");
 }

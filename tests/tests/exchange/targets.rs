@@ -2,16 +2,13 @@
 
 use std::net::IpAddr;
 use std::sync::mpsc::Receiver;
-use std::time::Duration;
 
 use serde_json::Value;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::mailboxes::mail_server;
-
-const SOON: Duration = Duration::from_secs(40);
 
 fn run(cluster: &Cluster, line: &str) -> String {
     let (code, out, err) = cluster.command(&line.split(' ').collect::<Vec<_>>());
@@ -29,13 +26,13 @@ fn text<'v>(item: &'v Value, field: &str) -> &'v str {
 
 fn await_output(cluster: &Cluster, line: &str, wanted: &str) {
     let words: Vec<&str> = line.split(' ').collect();
-    eventually(SOON, wanted, || {
+    eventually(DEADLINE, wanted, || {
         cluster.command(&words).1.contains(wanted).then_some(())
     });
 }
 
 fn await_mail(mailbox: &Receiver<Vec<String>>, subject: &str) {
-    eventually(SOON, subject, || {
+    eventually(DEADLINE, subject, || {
         mailbox
             .try_iter()
             .find(|lines| lines.concat().contains(subject))
@@ -103,7 +100,7 @@ fn breaches_lead_to_their_calls_and_a_canary_rolls_back_across_a_failover() {
 
 fn every_standard_report_has_rows(cluster: &Cluster) {
     let path = "/reports?period=yesterday&language=en";
-    let html = eventually(SOON, "the report", || {
+    let html = eventually(DEADLINE, "the report", || {
         cluster
             .any_api()
             .get(path)
@@ -165,9 +162,9 @@ fn hang_up_in_ivr(cluster: &Cluster, phone: &Phone, why: &str) {
     let newest = || list(cluster, "cdr list --last 1").remove(0);
     let before = newest();
     let call = phone.call(cluster.service(0), "4077");
-    assert!(call.answered(SOON));
+    assert!(call.answered(DEADLINE));
     call.hang_up();
-    let cdr = eventually(SOON, "its CDR", || {
+    let cdr = eventually(DEADLINE, "its CDR", || {
         Some(newest()).filter(|cdr| cdr["call"] != before["call"])
     });
     await_output(cluster, &format!("why {}", text(&cdr, "call")), why);

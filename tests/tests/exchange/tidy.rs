@@ -431,6 +431,22 @@ fn every_ignored_test_names_the_make_target_that_runs_it() {
     );
 }
 
+/// Real-process tests take most of the time of `make test`. Raise the cap only after making them cheaper.
+#[test]
+fn real_process_tests_stay_within_their_cap() {
+    const CAP: usize = 290;
+    let suite = texts(&[".rs"]).into_iter().filter(|(path, _)| {
+        path.starts_with("tests/tests/exchange/") && !path.ends_with("/tidy.rs")
+    });
+    let count: usize = suite
+        .map(|(_, text)| text.matches("#[test]\nfn ").count())
+        .sum();
+    assert!(
+        (1..=CAP).contains(&count),
+        "`make test` has {count} real-process tests, and the cap is {CAP}: test at a cheaper level, or use a long part"
+    );
+}
+
 #[test]
 fn every_demonstration_is_a_test() {
     let list = std::fs::read_to_string(repository().join("tests/demonstrations"));

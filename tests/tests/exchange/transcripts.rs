@@ -8,10 +8,9 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strowger_tests::cluster::{Cluster, GREETING_HZ};
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::{programs, tone};
 
-const SOON: Duration = Duration::from_secs(90);
 const CALLER: &str = "+4930555001";
 const SITE: &str = r#"
 record = "always"
@@ -124,7 +123,7 @@ fn transcript(cluster: &Cluster, id: &Value) -> Option<String> {
 }
 
 fn first(cluster: &Cluster, path: &str) -> Value {
-    eventually(SOON, path, || cluster.any_api().list(path)?.pop())
+    eventually(DEADLINE, path, || cluster.any_api().list(path)?.pop())
 }
 
 #[test]
@@ -143,20 +142,20 @@ fn a_job_survives_an_outage_and_its_leader() {
     });
     agent
         .call(cluster.service(0), "*11")
-        .ended(SOON)
+        .ended(DEADLINE)
         .expect("signed in");
     let caller = Phone::at(([127, 0, 0, 50], 5070).into(), CALLER, "", 440);
     caller
         .call(cluster.service(0), "4008")
-        .ended(SOON)
+        .ended(DEADLINE)
         .expect("the agent hangs up");
     let has_alarm = |cluster: &Cluster| cluster.command(&["alarm", "list"]).1.contains("SW0790");
-    eventually(SOON, "the alarm", || has_alarm(&cluster).then_some(()));
+    eventually(DEADLINE, "the alarm", || has_alarm(&cluster).then_some(()));
     cluster.kill(cluster.leader());
     serve_engine();
 
     let recording = first(&cluster, "/v1/recordings");
-    let text = eventually(SOON, "the transcript", || {
+    let text = eventually(DEADLINE, "the transcript", || {
         transcript(&cluster, &recording["call"])
     });
     assert!(
@@ -164,7 +163,7 @@ fn a_job_survives_an_outage_and_its_leader() {
             && text.contains("agent: 我来办理退款"),
         "{text}"
     );
-    eventually(SOON, "the alarm clears", || {
+    eventually(DEADLINE, "the alarm clears", || {
         (!has_alarm(&cluster)).then_some(())
     });
     for (query, is_found) in [
@@ -192,24 +191,24 @@ fn a_training_call_is_recorded_scored_and_not_counted() {
         .post("/v1/commands", &sign_in)
         .expect("node 1 is up");
     run(&cluster, "training call a1 late");
-    let call = trainee.incoming(0, SOON).expect("it rings");
+    let call = trainee.incoming(0, DEADLINE).expect("it rings");
     assert_eq!(call.peer_message().user("From"), "training");
     assert_eq!(cluster.api(1).metric("strowger_calls", &[]), Some(0.0));
     call.answer();
-    call.wait(SOON, |_| call.audio().counts().received > 40)
+    call.wait(DEADLINE, |_| call.audio().counts().received > 40)
         .expect("RTP flows during the greeting");
-    let desk = eventually(SOON, "the desktop shows the call", || {
+    let desk = eventually(DEADLINE, "the desktop shows the call", || {
         Some(cluster.api(1).get("/v1/desk?agent=a1").ok()?.json)
             .filter(|desk| desk["call"]["state"] == "talking")
     });
     assert!(!desk["can"].to_string().contains("note"), "{desk}");
     call.audio().watch_for(GREETING_HZ);
     call.audio().set_muted(true);
-    call.ended(SOON).expect("silence ends both replies");
+    call.ended(DEADLINE).expect("silence ends both replies");
     assert!(call.audio().watched_at().is_some());
 
     let row = first(&cluster, "/v1/training/calls");
-    let text = eventually(SOON, "the transcript", || {
+    let text = eventually(DEADLINE, "the transcript", || {
         transcript(&cluster, &row["call"])
     });
     assert!(
@@ -232,7 +231,7 @@ fn a_training_call_is_recorded_scored_and_not_counted() {
             row["recording"].as_str().expect("an id")
         ),
     );
-    eventually(SOON, "the score outlasts the recording", || {
+    eventually(DEADLINE, "the score outlasts the recording", || {
         Some(first(&cluster, "/v1/training/calls"))
             .filter(|row| row["review"].is_null() && row["score_permille"] == 800)
     });
@@ -256,10 +255,10 @@ fn whisper_transcribes_a_call() {
         "Good morning. I would like to speak to the manager about my order.",
     );
     run(&cluster, "training call a1 late");
-    let call = trainee.incoming(0, SOON).expect("it rings");
+    let call = trainee.incoming(0, DEADLINE).expect("it rings");
     call.audio().set_muted(true);
     call.answer();
-    call.ended(SOON).expect("the script ends");
+    call.ended(DEADLINE).expect("the script ends");
     let row = first(&cluster, "/v1/training/calls");
     let options = "-m tiny.bin -t 1 -bo 1 --host 127.0.0.87 --port 8178 --inference-path /v1/audio/transcriptions";
     let mut server = Command::new(format!("{}/bin/whisper-server", prefix.trim()))
@@ -268,7 +267,7 @@ fn whisper_transcribes_a_call() {
         .stdout(Stdio::null())
         .spawn()
         .expect("it starts");
-    let text = within_time(SOON * 4, || {
+    let text = within_time(4 * DEADLINE, || {
         let path = format!("/v1/recordings/{}/transcript", row["recording"].as_str()?);
         Some(cluster.api(1).get(&path).ok()?.json).filter(|found| found["state"] == "done")
     });

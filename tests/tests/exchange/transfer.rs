@@ -2,18 +2,15 @@
 //! on when nobody can be reached there.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::eventually;
-
-const SOON: Duration = Duration::from_secs(10);
+use strowger_tests::poll::{DEADLINE, eventually};
 
 /// The transfers in the record of the call from this phone: by whom, to which number, and the
 /// status of each.
 fn transfers(cluster: &Cluster, from: &str) -> Vec<(String, String, u64)> {
-    let record = eventually(SOON, "the call has a record", || {
+    let record = eventually(DEADLINE, "the call has a record", || {
         let records = cluster.any_api().cdrs()?;
         let own: Vec<_> = records
             .into_iter()
@@ -68,40 +65,44 @@ fn baresip_passes_its_caller_on() {
         ..account.clone()
     });
     for phone in [&mut caller, &mut called, &mut third] {
-        assert!(phone.registers(SOON), "{:?}", phone.events());
+        assert!(phone.registers(DEADLINE), "{:?}", phone.events());
     }
     caller.dial(&format!("sip:1004@{}", server.ip()));
-    assert!(called.wait_for("CALL_ESTABLISHED", SOON));
-    eventually(SOON, "the two talk", || {
+    assert!(called.wait_for("CALL_ESTABLISHED", DEADLINE));
+    eventually(DEADLINE, "the two talk", || {
         (caller.tenths_of(620) >= 5 && called.tenths_of(440) >= 5).then_some(())
     });
     // Nobody is registered at 1006. baresip hangs up when it is told so, and its caller comes back.
     called.command("transfer", &format!("sip:1006@{}", server.ip()));
     assert!(
-        called.wait_for("TRANSFER_FAILED", SOON),
+        called.wait_for("TRANSFER_FAILED", DEADLINE),
         "{:?}",
         called.events()
     );
     let before = caller.tenths_of(620);
-    eventually(SOON, "the two talk on", || {
+    eventually(DEADLINE, "the two talk on", || {
         (caller.tenths_of(620) >= before + 10).then_some(())
     });
     called.command("transfer", &format!("sip:1005@{}", server.ip()));
     assert!(
-        third.wait_for("CALL_ESTABLISHED", SOON),
+        third.wait_for("CALL_ESTABLISHED", DEADLINE),
         "{:?}",
         third.events()
     );
-    eventually(SOON, "caller and colleague hear each other", || {
+    eventually(DEADLINE, "caller and colleague hear each other", || {
         (caller.tenths_of(880) >= 10 && third.tenths_of(440) >= 10).then_some(())
     });
     assert!(
-        called.wait_for("CALL_CLOSED", SOON),
+        called.wait_for("CALL_CLOSED", DEADLINE),
         "{:?}",
         called.events()
     );
     caller.hang_up();
-    assert!(third.wait_for("CALL_CLOSED", SOON), "{:?}", third.events());
+    assert!(
+        third.wait_for("CALL_CLOSED", DEADLINE),
+        "{:?}",
+        third.events()
+    );
     let passed = [("1006", 480), ("1005", 200)];
     let passed = passed.map(|(to, status)| ("1004".to_owned(), to.to_owned(), status));
     assert_eq!(transfers(&cluster, "1003"), passed);

@@ -5,10 +5,9 @@ use std::time::{Duration, Instant};
 
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::tone;
 
-const SOON: Duration = Duration::from_secs(15);
 const ADVERT_HZ: u32 = 1_200;
 /// The part of the audio that is examined at once, and the largest share of a single tone in
 /// speech.
@@ -43,13 +42,13 @@ fn waiting_caller_hears_position_and_leaves_by_key() {
     let api = cluster.any_api();
     let caller = Phone::new(IpAddr::from([127, 0, 0, 84]), "5550001", "", 440);
     let call = caller.call(cluster.service(0), "4008");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     let audio = call.audio();
-    call.wait(SOON, |_| audio.hears(MUSIC_HZ))
+    call.wait(DEADLINE, |_| audio.hears(MUSIC_HZ))
         .expect("music after the greeting");
     let began = Instant::now();
     audio.forget();
-    call.wait(SOON, |_| {
+    call.wait(DEADLINE, |_| {
         is_speech(&audio.heard(GLANCE), [MUSIC_HZ, ADVERT_HZ])
     })
     .expect("after 5 s somebody says where he stands");
@@ -59,11 +58,11 @@ fn waiting_caller_hears_position_and_leaves_by_key() {
     );
     assert!(began.elapsed() >= Duration::from_secs(2), "not at once");
     audio.forget();
-    call.wait(SOON, |_| audio.hears(MUSIC_HZ))
+    call.wait(DEADLINE, |_| audio.hears(MUSIC_HZ))
         .expect("then the music goes on");
 
     audio.dial("2");
-    call.wait(SOON, |_| audio.hears(ADVERT_HZ))
+    call.wait(DEADLINE, |_| audio.hears(ADVERT_HZ))
         .expect("the advert on request");
     let place = |queue: &str| {
         let calls = api.list("/v1/calls")?;
@@ -79,9 +78,9 @@ fn waiting_caller_hears_position_and_leaves_by_key() {
         Some(200)
     );
     audio.dial("0");
-    eventually(SOON, "he waits in the other queue", || place("second"));
+    eventually(DEADLINE, "he waits in the other queue", || place("second"));
     call.hang_up();
-    let record = eventually(SOON, "the record is there", || {
+    let record = eventually(DEADLINE, "the record is there", || {
         let rows = api.cdrs()?;
         rows.into_iter().find(|row| row["from"] == "5550001")
     });
@@ -126,8 +125,8 @@ fn music_that_was_not_there_yet_is_heard_when_it_comes() {
     let held = held.find(|address| cluster.holder(**address) == node);
     let caller = Phone::new(IpAddr::from([127, 0, 0, 82]), "5550001", "", 500);
     let call = caller.call(*held.expect("every node holds addresses"), "4008");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    eventually(SOON, "the node says that the music is missing", || {
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    eventually(DEADLINE, "the node says that the music is missing", || {
         let music = |event: &serde_json::Value| {
             let text = event.to_string();
             text.contains("audio file missing") && text.contains("Music(")
@@ -139,7 +138,7 @@ fn music_that_was_not_there_yet_is_heard_when_it_comes() {
     println!("it can again, and fetches the file");
     std::fs::remove_file(&blobs).expect("the test wrote it");
     std::fs::rename(&aside, &blobs).expect("the test moved it");
-    call.wait(SOON, |_| call.audio().hears(LATER_HZ))
+    call.wait(DEADLINE, |_| call.audio().hears(LATER_HZ))
         .unwrap_or_else(|| panic!("the caller waits in silence: {:?}", call.view()));
     call.hang_up();
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());

@@ -7,11 +7,10 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::sipp::{Running, Sipp};
 
 const CHANNELS: u64 = 60;
-const SOON: Duration = Duration::from_secs(30);
 /// After this time the channels of calls lost with their node are free again.
 const RECOVERED: Duration = Duration::from_secs(5);
 
@@ -122,7 +121,7 @@ fn overload_and_kill(takeover: &str, talk: Duration, before: Duration, after: Du
     let killed_at = cluster.kill(victim);
     println!("killed node {victim}, the leader");
     let mut releasing = 0;
-    let recovered = within_time(SOON, || {
+    let recovered = within_time(DEADLINE, || {
         let row = trunk(&cluster)?;
         let in_use = number(&row, "in_use");
         assert!(in_use <= CHANNELS, "{row}");
@@ -144,14 +143,14 @@ fn overload_and_kill(takeover: &str, talk: Duration, before: Duration, after: Du
         recovered.as_millis()
     );
     assert!(recovered <= RECOVERED, "{recovered:?}");
-    eventually(SOON, "the trunk is full again", || {
+    eventually(DEADLINE, "the trunk is full again", || {
         (number(&trunk(&cluster)?, "in_use") == CHANNELS).then_some(())
     });
 
     // Callers at the address of the dead node repeat their last words for half a minute. They are not
     // waited for.
     eventually(
-        load + talk + SOON,
+        load + talk + DEADLINE,
         "every channel is free at the end",
         || (number(&trunk(&cluster)?, "in_use") == 0).then_some(()),
     );

@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::Cluster;
+use strowger_tests::latency;
 use strowger_tests::phone::{Phase, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(10);
 /// The exchange promises that a record appears at every node this long after the call.
 const RECORD_MAX: Duration = Duration::from_secs(1);
 
@@ -73,19 +73,23 @@ fn two_baresip_phones_at_different_nodes() {
         answers: true,
         ..account
     });
-    eventually(SOON, "both are registered, as every node sees it", || {
-        let both = cluster.apis().iter().all(|api| {
-            api.list("/v1/registrations")
-                .is_some_and(|rows| rows.len() == 2)
-        });
-        both.then_some(())
-    });
+    eventually(
+        DEADLINE,
+        "both are registered, as every node sees it",
+        || {
+            let both = cluster.apis().iter().all(|api| {
+                api.list("/v1/registrations")
+                    .is_some_and(|rows| rows.len() == 2)
+            });
+            both.then_some(())
+        },
+    );
     println!("1003 is registered at {at_one} (node 1), 1004 at {at_three} (node 3)");
 
     a.dial(&format!("sip:1004@{}", at_one.ip()));
-    assert!(a.wait_for("CALL_ESTABLISHED", SOON), "{:?}", a.events());
-    assert!(b.wait_for("CALL_ESTABLISHED", SOON), "{:?}", b.events());
-    eventually(SOON, "both record the other's tone", || {
+    assert!(a.wait_for("CALL_ESTABLISHED", DEADLINE), "{:?}", a.events());
+    assert!(b.wait_for("CALL_ESTABLISHED", DEADLINE), "{:?}", b.events());
+    eventually(DEADLINE, "both record the other's tone", || {
         (a.tenths_of(620) >= 10 && b.tenths_of(440) >= 10).then_some(())
     });
     println!("1003 hears 620 Hz, 1004 hears 440 Hz");
@@ -98,23 +102,23 @@ fn two_baresip_phones_at_different_nodes() {
             .any(|leg| leg["state"].as_str() == Some("held"))
             .then_some(())
     };
-    eventually(SOON, "a leg is shown as held", held);
+    eventually(DEADLINE, "a leg is shown as held", held);
     let before = b.tenths_of(440);
     a.resume();
-    eventually(SOON, "no leg is held any more", || {
+    eventually(DEADLINE, "no leg is held any more", || {
         held().is_none().then_some(())
     });
-    eventually(SOON, "1004 hears the tone again", || {
+    eventually(DEADLINE, "1004 hears the tone again", || {
         (b.tenths_of(440) >= before + 20).then_some(())
     });
     // Without a sound card baresip stops recording when it holds, but it still counts packets.
-    eventually(SOON, "1003 receives again", || {
+    eventually(DEADLINE, "1003 receives again", || {
         a.bit_rates().filter(|&(_, received)| received > 60_000)
     });
     println!("held, shown as held, resumed, and the audio came back");
 
     a.hang_up();
-    assert!(b.wait_for("CALL_CLOSED", SOON), "{:?}", b.events());
+    assert!(b.wait_for("CALL_CLOSED", DEADLINE), "{:?}", b.events());
     let record = the_record(&cluster, "1003");
     assert_eq!(record["disposition"], "answered", "{record:#}");
     assert!(
@@ -145,20 +149,21 @@ fn every_way_a_call_between_phones_can_go() {
     println!("busy");
     b.set_policy(Policy::Refuse(486));
     let call = a.call(first, "1006");
-    assert_eq!(call.ended(SOON).and_then(|view| view.status), Some(486));
+    assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(486));
 
     println!("cancelled while ringing");
     b.set_policy(Policy::Ring);
     let call = a.call(first, "1006");
-    call.wait(SOON, |view| view.phase == Phase::Ringing)
+    call.wait(DEADLINE, |view| view.phase == Phase::Ringing)
         .expect("it rings");
-    let other = b.incoming(1, SOON).expect("it rings there");
+    let other = b.incoming(1, DEADLINE).expect("it rings there");
     call.hang_up();
-    assert_eq!(call.ended(SOON).and_then(|view| view.status), Some(487));
-    assert!(other.ended(SOON).expect("ringing stops").ended_by_peer);
+    assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(487));
+    assert!(other.ended(DEADLINE).expect("ringing stops").ended_by_peer);
 
     println!("unknown number, not registered, not allowed");
-    let status = |call: strowger_tests::phone::Call| call.ended(SOON).and_then(|view| view.status);
+    let status =
+        |call: strowger_tests::phone::Call| call.ended(DEADLINE).and_then(|view| view.status);
     assert_eq!(status(a.call(first, "7777")), Some(404));
     assert_eq!(status(a.call(first, "1020")), Some(480));
     let nobody = Phone::new(address, "anonymous", "", 440);
@@ -173,12 +178,12 @@ fn every_way_a_call_between_phones_can_go() {
         talk: None,
     });
     let call = a.call(first, "1006");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     let other = b.calls().pop().expect("it was answered there");
-    call.wait(SOON, |_| call.audio().hears(620))
+    call.wait(DEADLINE, |_| call.audio().hears(620))
         .expect("a hears b");
     other
-        .wait(SOON, |_| other.audio().hears(440))
+        .wait(DEADLINE, |_| other.audio().hears(440))
         .expect("b hears a");
     assert_ne!(call.view().peer_audio, other.view().peer_audio);
     assert_ne!(
@@ -190,18 +195,18 @@ fn every_way_a_call_between_phones_can_go() {
     other.audio().forget();
     assert_eq!(call.resume(), Some(200));
     other
-        .wait(SOON, |_| other.audio().hears(440))
+        .wait(DEADLINE, |_| other.audio().hears(440))
         .expect("b hears a again");
     call.audio().dial("12#");
     other
-        .wait(SOON, |_| other.audio().counts().digits == "12#")
+        .wait(DEADLINE, |_| other.audio().counts().digits == "12#")
         .expect("digits pass");
     assert_eq!(
         call.info("application/dtmf-relay", "Signal=5\r\nDuration=160\r\n"),
         Some(200)
     );
     other.hang_up();
-    assert!(call.ended(SOON).expect("the BYE passes").ended_by_peer);
+    assert!(call.ended(DEADLINE).expect("the BYE passes").ended_by_peer);
 
     println!("one record for each call");
     let wanted = ["busy", "abandoned", "answered"];
@@ -233,11 +238,13 @@ fn a_phone_that_unregisters_or_moves_is_found_where_it_is() {
     assert_eq!(old.register(cluster.service(1), 120), Some(200));
     assert_eq!(new.register(cluster.service(4), 120), Some(200));
     let call = caller.call(cluster.service(2), "1007");
-    new.incoming(0, SOON).expect("every contact rings").answer();
-    assert!(call.answered(SOON));
-    let missed = old.incoming(0, SOON).expect("every contact rings");
+    new.incoming(0, DEADLINE)
+        .expect("every contact rings")
+        .answer();
+    assert!(call.answered(DEADLINE));
+    let missed = old.incoming(0, DEADLINE).expect("every contact rings");
     missed
-        .ended(SOON)
+        .ended(DEADLINE)
         .expect("the contact that did not answer stops ringing");
     call.hang_up();
 
@@ -246,17 +253,17 @@ fn a_phone_that_unregisters_or_moves_is_found_where_it_is() {
     new.set_policy(Policy::Refuse(603));
     let began = Instant::now();
     let call = caller.call(cluster.service(2), "1007");
-    assert_eq!(call.ended(SOON).and_then(|view| view.status), Some(486));
+    assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(486));
     // A phone that is alone has four seconds to say that it is there.
-    assert!(began.elapsed() < Duration::from_secs(3));
+    latency::record("busy", began.elapsed(), Duration::from_secs(3));
 
     println!("sent to a wrong number by one phone, while the other one is unplugged");
     new.set_policy(Policy::Moved("9999"));
     let began = Instant::now();
     let call = caller.call(cluster.service(2), "1007");
-    assert_eq!(call.ended(SOON).and_then(|view| view.status), Some(480));
+    assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(480));
     // One that was silent before has two.
-    assert!(began.elapsed() < Duration::from_secs(2));
+    latency::record("unavailable", began.elapsed(), Duration::from_secs(2));
     eventually(RECORD_MAX, "the record names the number", || {
         let rows = cluster.api(2).cdrs()?;
         let mut wrong = rows.iter().map(|row| &row["not_forwarded"][0]);
@@ -266,8 +273,8 @@ fn a_phone_that_unregisters_or_moves_is_found_where_it_is() {
     assert_eq!(old.register(cluster.service(1), 0), Some(200));
     assert_eq!(new.register(cluster.service(4), 0), Some(200));
     let call = caller.call(cluster.service(2), "1007");
-    assert_eq!(call.ended(SOON).and_then(|view| view.status), Some(480));
-    eventually(SOON, "nobody is registered", || {
+    assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(480));
+    eventually(DEADLINE, "nobody is registered", || {
         cluster
             .api(3)
             .list("/v1/registrations")?

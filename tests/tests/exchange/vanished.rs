@@ -11,10 +11,9 @@ use strowger_tests::agent_calls::quantile;
 use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
 use strowger_tests::apart::{Apart, phones, service};
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::talks::Talks;
 
-const SOON: Duration = Duration::from_secs(15);
 const DEVICE_PORT: u16 = 6_060;
 /// No machine is given up for a pause of this length.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -56,7 +55,7 @@ fn calls_of_a_machine_without_power_go_on_at_once() {
                 let mut machines = end.audio().counts().by_machine.into_keys();
                 machines.any(|machine| machine != service(victim).ip())
             };
-            end.wait(SOON, is_heard_elsewhere)
+            end.wait(DEADLINE, is_heard_elsewhere)
                 .unwrap_or_else(|| panic!("it is heard no more: {:?}", end.view()));
         }
         let gaps = talks.gaps();
@@ -76,7 +75,7 @@ fn calls_of_a_machine_without_power_go_on_at_once() {
         assert_eq!(ahead, all, "no talk waited for its actor");
         cluster.plug_in(victim);
         cluster.wait_at_home();
-        let records = eventually(SOON, "each call has its record", || {
+        let records = eventually(DEADLINE, "each call has its record", || {
             let rows = cluster.any_api().cdrs();
             rows.filter(|rows| rows.len() >= round * CALLS)
         });
@@ -101,7 +100,7 @@ fn node_behind_a_rejecting_firewall_rejoins_without_flapping() {
         let (down, up) = ("declaring a node down", "this node is up");
         let before = [down, up].map(|message| cluster.said(message));
         cluster.reject(victim);
-        eventually(SOON, "it rejoins behind the firewall", || {
+        eventually(DEADLINE, "it rejoins behind the firewall", || {
             (cluster.said(up) > before[1]).then_some(())
         });
         cluster.wait_at_home();
@@ -123,11 +122,11 @@ fn node_that_foresees_a_death_in_vain_leaves_the_calls_alone() {
     // To a node that is cut off, all others seem to be gone.
     let alone = owner % 3 + 1;
     cluster.isolate(alone);
-    eventually(SOON, "it gets ready for its share of the talks", || {
+    eventually(DEADLINE, "it gets ready for its share of the talks", || {
         let said = cluster.said("RTP ports pre-warmed for the calls of a suspected failed node");
         (said > 0).then_some(())
     });
-    eventually(SOON, "it closes their ports again", || {
+    eventually(DEADLINE, "it closes their ports again", || {
         let ports = cluster.api(alone).metric("strowger_rtp_ports_in_use", &[]);
         ports.filter(|ports| *ports == 0.0)
     });

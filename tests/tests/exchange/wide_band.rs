@@ -4,9 +4,9 @@
 use serde_json::Value;
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::phone::{Call, Changes, Phone};
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
 
-use super::apart::{SOON, answers, hears};
+use super::apart::{answers, hears};
 
 /// Packets that are looked at.
 const PACKETS: u64 = 10;
@@ -16,7 +16,7 @@ pub(super) fn hears_in(call: &Call, hz: u32, g722: bool, what: &str) {
     call.audio().forget();
     hears(call, hz, what);
     call.audio().reset();
-    let counts = eventually(SOON, what, || {
+    let counts = eventually(DEADLINE, what, || {
         Some(call.audio().counts()).filter(|counts| counts.received >= PACKETS)
     });
     let wanted = if g722 { counts.received } else { 0 };
@@ -34,7 +34,7 @@ pub(super) fn shows(cluster: &Cluster, codecs: [&str; 2], transcoded: bool) {
         let is_transcoded = parties.any(|party| party["transcoded"] == true);
         (own == codecs && is_transcoded == transcoded).then_some(())
     };
-    let found = within_time(SOON, || {
+    let found = within_time(DEADLINE, || {
         seen = cluster.any_api().list("/v1/calls");
         fits(seen.as_ref()?.first()?)
     });
@@ -62,8 +62,8 @@ fn g722_is_kept_where_both_have_it_and_else_transcoded() {
     called.speak_g722();
 
     let call = caller.call(dying[0], "1004");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    let other = called.incoming(0, SOON).expect("it was answered there");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    let other = called.incoming(0, DEADLINE).expect("it was answered there");
     hears_in(&call, 620, true, "the caller");
     hears_in(&other, 440, true, "the called phone");
     shows(&cluster, ["G722", "G722"], false);
@@ -78,7 +78,7 @@ fn g722_is_kept_where_both_have_it_and_else_transcoded() {
     shows(&cluster, ["G722", "G722"], false);
 
     assert_eq!(other.refer("1005"), Some(202));
-    let third = narrow.incoming(0, SOON).expect("it rang there");
+    let third = narrow.incoming(0, DEADLINE).expect("it rang there");
     hears_in(&call, 880, true, "the caller who was passed on");
     hears_in(&third, 440, false, "the phone with G.711");
     shows(&cluster, ["G722", "PCMU"], true);
@@ -88,22 +88,22 @@ fn g722_is_kept_where_both_have_it_and_else_transcoded() {
     });
     assert_eq!(transcoded.count(), 1, "the node of the call counts them");
     call.hang_up();
-    third.ended(SOON).expect("it is told");
+    third.ended(DEADLINE).expect("it is told");
 
     // A call that begins between the two needs no transcoding.
     let call = caller.call(living[0], "1005");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     hears_in(&call, 880, false, "the caller of a phone with G.711");
     shows(&cluster, ["PCMU", "PCMU"], false);
     call.hang_up();
-    let second = narrow.incoming(1, SOON).expect("it rang there");
-    second.ended(SOON).expect("it is told");
+    let second = narrow.incoming(1, DEADLINE).expect("it rang there");
+    second.ended(DEADLINE).expect("it is told");
 
     // A phone with G.711 switched off refuses the first offer, and takes the second.
     called.need_g722();
     let call = narrow.call(living[0], "1004");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    let other = called.incoming(1, SOON).expect("it was answered there");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    let other = called.incoming(1, DEADLINE).expect("it was answered there");
     hears_in(&call, 620, false, "the caller with G.711");
     hears_in(&other, 880, true, "the phone without it");
     shows(&cluster, ["PCMU", "G722"], true);
@@ -120,7 +120,10 @@ fn queue_calls_use_the_best_common_codec() {
         .map(|(user, hz)| Phone::new(host, user, &cluster.password(user), hz));
     assert_eq!(agent.register(server, 600), Some(200));
     answers(&agent);
-    agent.call(server, "*11").ended(SOON).expect("signed in");
+    agent
+        .call(server, "*11")
+        .ended(DEADLINE)
+        .expect("signed in");
     caller.speak_g722();
     let talk = |codec: &str, reinvites: usize| {
         let call = caller.call(server, "4008");
@@ -129,7 +132,7 @@ fn queue_calls_use_the_best_common_codec() {
         hears_in(&call, 620, codec == "G722", "the agent");
         assert_eq!(caller.changes_seen(), reinvites);
         call.hang_up();
-        call.ended(SOON).expect("it ends");
+        call.ended(DEADLINE).expect("it ends");
     };
     talk("PCMU", 0);
     agent.speak_g722();

@@ -4,11 +4,9 @@ use std::time::Duration;
 
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::quorum_loss::service_of;
-
-const SOON: Duration = Duration::from_secs(30);
 
 #[test]
 fn call_fails_over_between_two_servers_beside_a_witness() {
@@ -24,7 +22,7 @@ fn call_fails_over_between_two_servers_beside_a_witness() {
     });
     cluster.end(3);
     cluster.restart_with(3, &[("STROWGER__NODE__WITNESS", "true")]);
-    let witness = eventually(SOON, "node 3 is a witness", || {
+    let witness = eventually(DEADLINE, "node 3 is a witness", || {
         cluster
             .api(1)
             .list("/v1/nodes")?
@@ -56,15 +54,15 @@ fn call_fails_over_between_two_servers_beside_a_witness() {
             .json["length_ms"]
             .as_u64()
     };
-    let before = eventually(SOON, "the call is recorded", || {
+    let before = eventually(DEADLINE, "the call is recorded", || {
         recorded_ms(&cluster).filter(|ms| *ms > 2_000)
     });
     cluster.kill(2);
-    eventually(SOON, "the recording goes on", || {
+    eventually(DEADLINE, "the recording goes on", || {
         recorded_ms(&cluster).filter(|ms| *ms > before + 2_000)
     });
     call.audio().forget();
-    call.wait(SOON, |_| call.audio().hears(620))
+    call.wait(DEADLINE, |_| call.audio().hears(620))
         .expect("the call survives");
     assert!(
         cluster
@@ -89,7 +87,7 @@ fn witness_hands_leadership_to_a_server() {
     cluster.restart_with(1, &[("STROWGER__NODE__WITNESS", "true")]);
     let api = cluster.api(1);
     let await_leader = |is_witness: bool| {
-        eventually(SOON, "the expected leader", || {
+        eventually(DEADLINE, "the expected leader", || {
             let nodes = api.list("/v1/nodes")?;
             let leader = nodes.iter().find(|node| node["role"] == "leader")?;
             node_number(&leader["id"]).filter(|id| (*id == 1) == is_witness)

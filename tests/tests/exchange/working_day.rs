@@ -3,19 +3,17 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 use serde_json::Value;
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 use strowger_tests::terminal::Terminal;
 
 use crate::agent_page::await_state;
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const LAPTOP: (u32, u32) = (1366, 680);
 const PASSWORD: &str = "violet tram ladder";
 
@@ -53,18 +51,18 @@ fn new_agent_handles_a_call_across_a_node_failure() {
     press(&mut tom, "i", "READY");
     page.shortcut("a");
     page.type_text("fuchs");
-    page.shows_in(TIMEOUT, "dialog", "Ready · 1001");
+    page.shows_in(DEADLINE, "dialog", "Ready · 1001");
     page.assert_accessible("directory");
     page.press("Enter");
     press(&mut tom, "", "Consult from Li Na");
     press(&mut tom, "", "account: 4711");
-    let consult = toms_phone.incoming(0, TIMEOUT).expect("Tom's phone rings");
+    let consult = toms_phone.incoming(0, DEADLINE).expect("Tom's phone rings");
     consult.answer();
-    page.shows(TIMEOUT, "Consulting Tom Fuchs about Anna Meyer");
+    page.shows(DEADLINE, "Consulting Tom Fuchs about Anna Meyer");
 
     assert_eq!(node_number(&list(&cluster, "call")[0]["node"]), Some(1));
     cluster.kill(1);
-    eventually(TIMEOUT, "the call has failed over", || {
+    eventually(DEADLINE, "the call has failed over", || {
         node_number(&list(&cluster, "call")[0]["node"]).filter(|node| *node != 1)
     });
     page.assert_accessible("consult");
@@ -73,16 +71,18 @@ fn new_agent_handles_a_call_across_a_node_failure() {
     press(&mut tom, "", "Transferred by Li Na");
     press(&mut tom, "", "Li Na: Wants a new dryer");
     wrap_up(&mut page);
-    eventually(TIMEOUT, "the caller and Tom hear each other", || {
+    eventually(DEADLINE, "the caller and Tom hear each other", || {
         (call.audio().hears(440) && consult.audio().hears(620)).then_some(())
     });
     call.hang_up();
 
-    let cdr = eventually(TIMEOUT, "the CDR", || list(&cluster, "cdr").get(0).cloned());
+    let cdr = eventually(DEADLINE, "the CDR", || {
+        list(&cluster, "cdr").get(0).cloned()
+    });
     assert_eq!(cdr["call_data"]["account"], "4711");
     assert_eq!(cdr["outcomes"][0]["agent"], "li");
     page.click("#tab-history");
-    page.shows_in(TIMEOUT, "#tool", "+4940555777 · main · order");
+    page.shows_in(DEADLINE, "#tool", "+4940555777 · main · order");
     page.assert_accessible("history");
     log_out(&mut page);
     let agents = list(&cluster, "agent");
@@ -118,7 +118,7 @@ fn set_up(cluster: &Cluster, chromium: &Path) -> Browser {
         );
         press(&mut terminal, "", "Password");
         terminal.send(&format!("{PASSWORD}\r"));
-        assert_eq!(terminal.ended(TIMEOUT), Some(0), "{}", terminal.text());
+        assert_eq!(terminal.ended(DEADLINE), Some(0), "{}", terminal.text());
     }
     page
 }
@@ -144,7 +144,7 @@ fn first_login(cluster: &Cluster, chromium: &Path, invitation: &str) -> Browser 
     page.fill("#password", PASSWORD);
     page.press("Enter");
     page.click("#phone-on");
-    page.shows_in(TIMEOUT, "#phone-state", "ready");
+    page.shows_in(DEADLINE, "#phone-state", "ready");
     page.click("#do-sign_in");
     await_state(&mut page, "Ready");
     page.assert_accessible("ready");
@@ -152,25 +152,25 @@ fn first_login(cluster: &Cluster, chromium: &Path, invitation: &str) -> Browser 
 }
 
 fn answer_with_ivr_data(page: &mut Browser, call: &Call) {
-    assert!(call.answered(TIMEOUT));
+    assert!(call.answered(DEADLINE));
     for digit in "4711".chars() {
         let body = format!("Signal={digit}\r\nDuration=100\r\n");
         assert_eq!(call.info("application/dtmf-relay", &body), Some(200));
     }
-    page.shows_in(TIMEOUT, "h1", "Anna Meyer");
-    page.shows_in(TIMEOUT, "#call-data", "4711");
+    page.shows_in(DEADLINE, "h1", "Anna Meyer");
+    page.shows_in(DEADLINE, "#call-data", "4711");
     page.assert_accessible("ringing");
     page.shortcut("Enter");
     await_state(page, "On call");
     hears_audio(page);
     page.fill("#note", "Wants a new dryer");
-    page.shows_in(TIMEOUT, "#noting", "Saved");
+    page.shows_in(DEADLINE, "#noting", "Saved");
     page.press("Escape");
 
     page.shortcut("t");
     page.type_text("1999");
     page.press("Enter");
-    page.shows_in(TIMEOUT, "#notice", "1999: no matching extension");
+    page.shows_in(DEADLINE, "#notice", "1999: no matching extension");
     page.assert_accessible("failed-transfer");
     assert_eq!(
         page.run("document.documentElement.scrollHeight"),
@@ -195,15 +195,15 @@ fn check_report(cluster: &Cluster, page: &mut Browser) {
     page.open(&format!("{}/reports?period=2d", cluster.api(2).base()));
     for counted in ["answered", "transfers"] {
         page.shows_in(
-            TIMEOUT,
+            DEADLINE,
             &format!("a[href*='counted={counted}'][href*='agent=li']"),
             "1",
         );
     }
-    page.shows(TIMEOUT, "Li Na");
+    page.shows(DEADLINE, "Li Na");
     page.assert_accessible("report");
     page.click("a[href*='counted=answered'][href*='agent=li']");
-    page.shows(TIMEOUT, "Anna Meyer");
+    page.shows(DEADLINE, "Anna Meyer");
     page.assert_accessible("report-calls");
 }
 
@@ -225,14 +225,14 @@ fn log_out(page: &mut Browser) {
 }
 
 fn await_path(page: &mut Browser, paths: &[&str]) {
-    eventually(TIMEOUT, &format!("the browser is at {paths:?}"), || {
+    eventually(DEADLINE, &format!("the browser is at {paths:?}"), || {
         let path = page.run("location.pathname");
         paths.iter().any(|wanted| path == *wanted).then_some(())
     });
 }
 
 fn hears_audio(page: &mut Browser) {
-    eventually(TIMEOUT, "the softphone receives audio", || {
+    eventually(DEADLINE, "the softphone receives audio", || {
         page.run("document.getElementById('heard').value")
             .as_f64()
             .filter(|level| *level > 0.02)
@@ -257,6 +257,6 @@ fn list(cluster: &Cluster, noun: &str) -> Value {
 
 fn press(terminal: &mut Terminal, keys: &str, wanted: &str) {
     terminal.send(keys);
-    let found = terminal.wait(TIMEOUT, |text| text.contains(wanted));
+    let found = terminal.wait(DEADLINE, |text| text.contains(wanted));
     assert!(found.is_some(), "{wanted}:\n{}", terminal.text());
 }

@@ -1,20 +1,19 @@
 //! Wrong system clocks delete nothing, stop no timer, and are reported alike by every node.
 
 use std::net::IpAddr;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use serde_json::Value;
 use strowger_tests::clock::{Clock, Moment};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-const SOON: Duration = Duration::from_secs(30);
 const YEAR_S: u64 = 365 * 86_400;
 
 /// Makes a call that lasts as long as `meanwhile`, checks its talk time, and returns its CDR.
 fn call(cluster: &Cluster, meanwhile: impl FnOnce()) -> Value {
-    let known = eventually(SOON, "the CDRs are listed", || cluster.api(1).cdrs());
+    let known = eventually(DEADLINE, "the CDRs are listed", || cluster.api(1).cdrs());
     let phone = |host, extension| {
         Phone::new(
             IpAddr::from([127, 0, 0, host]),
@@ -24,24 +23,25 @@ fn call(cluster: &Cluster, meanwhile: impl FnOnce()) -> Value {
         )
     };
     let (caller, callee) = (phone(85, "1001"), phone(86, "1002"));
-    eventually(SOON, "the phone registers", || {
+    eventually(DEADLINE, "the phone registers", || {
         callee
             .register(cluster.service(0), 120)
             .filter(|status| *status == 200)
     });
     let dialled = Instant::now();
     let talk = caller.call(cluster.service(0), "1002");
-    let ring = callee.incoming(0, SOON).expect("it rings");
+    let ring = callee.incoming(0, DEADLINE).expect("it rings");
     ring.answer();
-    assert!(talk.answered(SOON), "{:?}", talk.view());
+    assert!(talk.answered(DEADLINE), "{:?}", talk.view());
     let answered = Instant::now();
     meanwhile();
     talk.audio().forget();
-    talk.wait(SOON, |_| talk.audio().hears(440)).expect("audio");
+    talk.wait(DEADLINE, |_| talk.audio().hears(440))
+        .expect("audio");
     let shortest = answered.elapsed().mul_f64(0.9).as_millis();
     talk.hang_up();
-    ring.ended(SOON).expect("the BYE arrives");
-    let cdr = eventually(SOON, "the CDR is written", || {
+    ring.ended(DEADLINE).expect("the BYE arrives");
+    let cdr = eventually(DEADLINE, "the CDR is written", || {
         cluster
             .api(1)
             .cdrs()?
@@ -69,7 +69,7 @@ fn assert_dated(cdr: &Value, ahead_s: u64) {
 /// Waits until a node lists exactly this many alarms with a code.
 fn alarms(cluster: &Cluster, node: u64, code: &str, count: usize) -> Vec<Value> {
     eventually(
-        SOON,
+        DEADLINE,
         &format!("node {node} shows {count} of {code}"),
         || {
             let mut alarms = cluster.api(node).list("/v1/alarms")?;
@@ -156,7 +156,7 @@ fn a_jump_of_the_only_clock_deletes_nothing_until_it_is_confirmed() {
     assert_eq!(cluster.api(1).cdrs().map(|all| all.len()), Some(3));
     confirm_date(&cluster, YEAR_S);
     alarms(&cluster, 1, "SW0450", 0);
-    eventually(SOON, "the CDRs expire", || {
+    eventually(DEADLINE, "the CDRs expire", || {
         cluster.api(1).cdrs().filter(Vec::is_empty)
     });
 }

@@ -1,13 +1,9 @@
 //! Zones are introduced in a running cluster: recordings spread, and an address fails back with its call.
 
-use std::time::Duration;
-
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::recording::{Talk, held_by, records, shown};
-
-const TIMEOUT: Duration = Duration::from_secs(90);
 
 fn set_zone(cluster: &mut Cluster, node: u64, zone: &str) {
     cluster.end(node);
@@ -15,7 +11,7 @@ fn set_zone(cluster: &mut Cluster, node: u64, zone: &str) {
 }
 
 fn await_doctor(cluster: &Cluster, claim: &str, holds: impl Fn(&str) -> bool) {
-    eventually(TIMEOUT, claim, || {
+    eventually(DEADLINE, claim, || {
         let (_, report, _) = cluster.command(&["doctor", "--output", "csv"]);
         report
             .lines()
@@ -25,7 +21,7 @@ fn await_doctor(cluster: &Cluster, claim: &str, holds: impl Fn(&str) -> bool) {
 }
 
 fn await_audio(cluster: &Cluster) {
-    eventually(TIMEOUT, "the call is recorded", || {
+    eventually(DEADLINE, "the call is recorded", || {
         let recording = cluster.any_api().list("/v1/recordings")?.pop()?;
         shown(cluster, recording["id"].as_str()?)?["length_ms"]
             .as_u64()
@@ -98,7 +94,7 @@ fn a_recorded_call_fails_over_to_the_other_zone_and_back() {
     assert_eq!(has_audio(&cluster), [first == 1, first == 2, true]);
     cluster.kill(first);
     for holder in [3, 3 - first] {
-        eventually(TIMEOUT, "the address moves", || {
+        eventually(DEADLINE, "the address moves", || {
             (cluster.holder(service) == holder).then_some(())
         });
         talk.assert_audio();

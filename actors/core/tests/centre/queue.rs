@@ -192,6 +192,42 @@ fn an_answer_that_crosses_the_end_of_the_offer_is_let_go() {
 }
 
 #[test]
+fn answer_at_the_ring_timeout_has_one_outcome() {
+    for (answer_ms, ticks_first) in (14_998..=15_002).flat_map(|ms| [(ms, false), (ms, true)]) {
+        let mut world = World::at_work(&["bob"]);
+        let call = world.call("anonymous", "4008");
+        let leg = world.far_leg(call);
+        world.now += answer_ms;
+        if ticks_first {
+            world.propose(Command::Tick);
+        }
+        world.set_phase(call, leg, LegPhase::Proposed);
+        world.observe(call, vec![answered(leg)]);
+        world.run();
+        world.leaves(call);
+        let (figure, cdr) = (world.figure("support"), world.cdr(call));
+        let outcome = (
+            figure.answered,
+            figure.abandoned,
+            cdr.disposition,
+            cdr.agent.is_some(),
+        );
+        let is_answered = outcome == (1, 0, Disposition::Answered, true);
+        let is_missed = outcome == (0, 1, Disposition::Abandoned, false);
+        // An answer that is committed before the timeout's tick may still win.
+        let is_allowed = if answer_ms < 15_000 {
+            is_answered
+        } else {
+            is_missed || (is_answered && !ticks_first)
+        };
+        assert!(
+            is_allowed,
+            "{answer_ms} ms, tick first: {ticks_first}: {outcome:?}"
+        );
+    }
+}
+
+#[test]
 fn a_caller_who_leaves_as_the_agent_answers_counts_once() {
     for caller_first in [true, false] {
         let mut world = World::at_work(&["bob"]);

@@ -88,12 +88,14 @@ fn heard(phone: &Phone, hz: f64) -> f64 {
 
 #[test]
 fn packets_between_phones_with_opus_are_not_touched() {
+    // Encoding first leaves no pause in which the engine would send keep-alives.
+    let packets = packets(700.0);
     let (engine, _events) = engine(30_550..=30_555, 1);
     let mut a = Phone::join(&engine, 1, local(2), Codec::Opus);
     let b = Phone::join(&engine, 2, local(2), Codec::Opus);
     engine.bridge(a.leg, b.leg).expect("bridges");
     let mut last = None;
-    for packet in &packets(700.0)[..10] {
+    for packet in &packets[..10] {
         say(&mut a, packet);
         let received = b.listen();
         assert_eq!((received.payload_type, &received.payload), (OPUS, packet));
@@ -113,12 +115,13 @@ fn packets_between_phones_with_opus_are_not_touched() {
 
 #[test]
 fn tones_pass_between_opus_and_g711_over_a_loss() {
+    let packets = packets(700.0);
     let (engine, _events) = engine(30_556..=30_561, 1);
     let mut full = Phone::join(&engine, 1, local(2), Codec::Opus);
     let mut plain = Phone::join(&engine, 2, local(2), Codec::Pcma);
     engine.bridge(full.leg, plain.leg).expect("bridges");
     let mut received = Vec::new();
-    for (n, packet) in packets(700.0).iter().enumerate() {
+    for (n, packet) in packets.iter().enumerate() {
         if n == 20 {
             skip(&mut full);
             continue;
@@ -153,6 +156,7 @@ fn tones_pass_between_opus_and_g711_over_a_loss() {
 
 #[test]
 fn music_and_mixes_work_with_opus() {
+    let packets = packets(700.0);
     let (engine, _events) = engine(30_562..=30_567, 1);
     let mut full = Phone::join(&engine, 1, local(2), Codec::Opus);
     let plain = Phone::join(&engine, 2, local(2), Codec::Pcma);
@@ -164,7 +168,7 @@ fn music_and_mixes_work_with_opus() {
 
     engine.mix(plain.leg, &[full.leg]).expect("mixes");
     let start = Instant::now();
-    for (n, packet) in (0..).zip(packets(700.0)) {
+    for (n, packet) in (0..).zip(packets) {
         std::thread::sleep((Duration::from_millis(20) * n).saturating_sub(start.elapsed()));
         say(&mut full, &packet);
     }

@@ -210,6 +210,7 @@ fn no_keystream_is_used_twice() {
             receive: false,
             ..media
         };
+        let mut sent = 0;
         // As joined, on hold, with a new key of the phone, and behind a time without encryption.
         for (media, keys) in [
             (media, Some(own)),
@@ -218,6 +219,8 @@ fn no_keystream_is_used_twice() {
             (media, None),
             (media, Some(own)),
         ] {
+            // A duplicate that is still in the socket would be relayed in the clear.
+            plain.wait_until_received(&engine, sent);
             engine
                 .configure_with_srtp(leg, media, keys)
                 .expect("configures");
@@ -225,6 +228,12 @@ fn no_keystream_is_used_twice() {
             if keys.is_none() {
                 continue;
             }
+            if sent > 0 {
+                // The last number from before the change must stay used.
+                plain.raw(0, &[99; 160]);
+                sent += 1;
+            }
+            sent += 10;
             for byte in 1..=5 {
                 plain.talk(Codec::Pcmu, byte);
                 // The same number with another sound: a lost packet was repaired, and comes late.

@@ -184,13 +184,25 @@ impl Node {
     pub fn close(&mut self) {
         if let Some(cluster) = self.cluster.take() {
             cluster.close();
+            // `close` gives up waiting for a slow disk, but RocksDB cannot be reopened until it has finished.
+            let lock = self.dir.path().join("store/LOCK");
+            wait("the store is closed", || {
+                let descriptors = std::fs::read_dir("/proc/self/fd")
+                    .expect("procfs")
+                    .flatten();
+                !descriptors
+                    .filter_map(|entry| entry.path().read_link().ok())
+                    .any(|path| path == lock)
+            });
         }
     }
 }
 
 impl Drop for Node {
     fn drop(&mut self) {
-        self.close();
+        if let Some(cluster) = self.cluster.take() {
+            cluster.close();
+        }
     }
 }
 
@@ -211,7 +223,13 @@ pub fn founder(tune: impl Fn(&mut ClusterConfig)) -> Node {
 pub fn joiner(member: &Cluster) -> Node {
     let dir = tempfile::tempdir().expect("directory");
     let address = free_address();
-    let token = block(member.invite(None, Duration::from_secs(60))).expect("invite");
+    // An invitation is refused during an election.
+    let mut token = None;
+    wait("an invitation", || {
+        token = block(member.invite(None, Duration::from_secs(60))).ok();
+        token.is_some()
+    });
+    let token = token.expect("waited for it");
     identity::join(dir.path(), &token.to_string(), address).expect("join");
     Node {
         dir,
@@ -243,7 +261,7 @@ pub fn voters(cluster: &Cluster) -> usize {
 }
 
 pub fn wait(what: &str, mut holds: impl FnMut() -> bool) {
-    let until = Instant::now() + Duration::from_secs(20);
+    let until = Instant::now() + Duration::from_secs(90);
     while !holds() {
         assert!(Instant::now() < until, "did not happen in time: {what}");
         std::thread::sleep(Duration::from_millis(5));

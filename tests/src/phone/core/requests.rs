@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::super::calls::{Record, Repeat};
+use super::super::link::Link;
 use super::super::message::{Message, fax_description, response_to};
 use super::Core;
 use crate::rtp::{Audio, Light};
@@ -22,13 +23,17 @@ impl Core {
     ) -> Option<Message> {
         let uri = format!("sip:{}", self.host(server));
         let mut request = self.request("REGISTER", &uri, server);
-        let is_given = |name: &str| headers.iter().any(|(given, _)| *given == name);
-        request
-            .headers
-            .retain(|(name, _)| name != "Contact" && !is_given(name));
-        for (name, value) in headers {
-            request = request.with(name, *value);
-        }
+        request.headers.retain(|(name, _)| name != "Contact");
+        self.transact(request.overriding(headers), server, within)
+    }
+
+    /// Sends a request, and once more with credentials if it is challenged. Returns the final response.
+    pub fn transact(
+        &self,
+        request: Message,
+        server: SocketAddr,
+        within: Duration,
+    ) -> Option<Message> {
         let answer = self.exchange(request.clone(), server, within)?;
         if answer.status() != Some(401) {
             return Some(answer);
@@ -125,8 +130,10 @@ impl Core {
     /// The phone has the calls of hundreds of phones, so it needs room for as many messages at once.
     pub fn stand_for_many(&self, light: &Light) {
         self.light.get_or_init(|| light.clone());
-        let room = socket2::SockRef::from(&self.socket).set_recv_buffer_size(4 << 20);
-        room.expect("the system gives as much as it allows");
+        if let Link::Udp(socket) = &self.link {
+            let room = socket2::SockRef::from(socket).set_recv_buffer_size(4 << 20);
+            room.expect("the system gives as much as it allows");
+        }
     }
 
     /// From now on calls begin without an offer.

@@ -5,9 +5,10 @@ use std::net::IpAddr;
 use md5::{Digest, Md5};
 use serde_json::json;
 use strowger_tests::api::Api;
+use strowger_tests::poll::DEADLINE;
 
 use super::client::Client;
-use super::{Phones, TIMEOUT, login_as, start};
+use super::{Phones, login_as, start};
 
 #[test]
 #[ignore = "make test-long PART=scenarios"]
@@ -193,6 +194,6 @@ fn auto_answer(api: &Api, host: IpAddr, phones: &Phones, plain: &str) {
     };
     check(&answer);
     call.hang_up();
-    assert!(call.ended(TIMEOUT).is_some());
+    assert!(call.ended(DEADLINE).is_some());
     check(&dial);
 }

@@ -5,12 +5,12 @@ use std::fmt::Write as _;
 use std::net::SocketAddr;
 
 use strowger_tests::asterisk::Asterisk;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs::fixture;
 use strowger_tests::unpacked::Unpacked;
 
 use super::client::{Client, LIBRARIES, Message};
-use super::{CALLER, Phones, TIMEOUT, dialplan, follower, headers, start};
+use super::{CALLER, Phones, dialplan, follower, headers, start};
 
 /// The events whose overall order is compared, with their headers.
 const ORDERED: [(&str, &str); 14] = [
@@ -63,7 +63,7 @@ fn calls_match_asterisks_trace() {
     let phones = Phones::of(&cluster);
     let mut client = Client::login(follower(&cluster), cluster.token());
     let mut seen = compare("Strowger", &mut client, &phones);
-    let log = eventually(TIMEOUT, "the sign-out is logged", || {
+    let log = eventually(DEADLINE, "the sign-out is logged", || {
         Some(cluster.command(&["queue", "log", "--from", "yesterday"]).1)
             .filter(|log| log.contains("REMOVEMEMBER"))
     });
@@ -202,17 +202,17 @@ fn remaining_events(client: &mut Client, phones: &Phones) -> Vec<Message> {
     let call = phones.carrier.call(phones.server, "1001");
     phones.answer(client, "1001");
     let first = phones.desks[0].calls().pop().expect("a call");
-    eventually(TIMEOUT, "it holds", || {
+    eventually(DEADLINE, "it holds", || {
         first.hold().filter(|status| *status == 200)
     });
     client.event("Hold");
-    eventually(TIMEOUT, "it resumes", || {
+    eventually(DEADLINE, "it resumes", || {
         first.resume().filter(|status| *status == 200)
     });
     client.event("Unhold");
     let second = phones.desks[0].call(phones.server, "1002");
     phones.answer(client, "1002");
-    assert!(second.answered(TIMEOUT));
+    assert!(second.answered(DEADLINE));
     assert_eq!(first.refer_to(&second), Some(202));
     client.event("AttendedTransfer");
     first.hang_up();
@@ -222,7 +222,7 @@ fn remaining_events(client: &mut Client, phones: &Phones) -> Vec<Message> {
 
     client.ok("QueueAdd Queue=main Interface=PJSIP/1001");
     let call = phones.carrier.call(phones.server, "4000");
-    assert!(call.answered(TIMEOUT));
+    assert!(call.answered(DEADLINE));
     let offer = phones.ringing("1001");
     client.ok("QueuePause Interface=PJSIP/1001 Paused=true Reason=lunch");
     offer.refuse(486);
@@ -276,7 +276,7 @@ fn missed(client: &mut Client, phones: &Phones) {
 fn outbound(client: &mut Client, phones: &Phones) {
     let call = phones.desks[0].call(phones.server, "0305550");
     phones.answer(client, "carrier");
-    assert!(call.answered(TIMEOUT));
+    assert!(call.answered(DEADLINE));
     call.hang_up();
 }
 
@@ -286,7 +286,7 @@ fn refused(client: &mut Client, phones: &Phones) {
         let ringing = phones.ringing("1002");
         client.event("DialState");
         ringing.refuse(status);
-        assert!(call.ended(TIMEOUT).is_some());
+        assert!(call.ended(DEADLINE).is_some());
     }
 }
 
@@ -314,7 +314,7 @@ fn abandoned(client: &mut Client, phones: &Phones) {
         ["1", "leastrecent"]
     );
     assert_eq!(status[1]["uniqueid"], joined["uniqueid"]);
-    assert!(call.answered(TIMEOUT));
+    assert!(call.answered(DEADLINE));
     call.hang_up();
     client.event("QueueCallerLeave");
 }
@@ -324,14 +324,14 @@ fn queued(client: &mut Client, phones: &Phones) {
     client.fails("QueueAdd Queue=main Interface=PJSIP/1001", "Already there");
     let call = phones.carrier.call(phones.server, "4000");
     phones.answer(client, "1001");
-    assert!(call.answered(TIMEOUT));
+    assert!(call.answered(DEADLINE));
     call.hang_up();
     client.event("AgentComplete");
 }
 
 fn transferred(client: &mut Client, phones: &Phones) {
     let call = phones.carrier.call(phones.server, "4000");
-    assert!(call.answered(TIMEOUT));
+    assert!(call.answered(DEADLINE));
     let agent = phones.answer(client, "1001")["destchannel"].clone();
     client.ok(&format!(
         "BlindTransfer Channel={agent} Exten=1002 Context=from-internal"

@@ -4,10 +4,10 @@ use serde_json::{Value, json};
 use strowger_tests::api::Api;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::client::Client;
-use super::{Phones, TIMEOUT, login_as, start};
+use super::{Phones, login_as, start};
 use crate::mixes::hears_only;
 
 const DID: &str = "+4930555010";
@@ -41,7 +41,7 @@ fn connectors_place_and_control_calls() {
 }
 
 fn wait_for_idle(api: &Api, crm: &mut Client) {
-    eventually(TIMEOUT, "all calls have ended", || {
+    eventually(DEADLINE, "all calls have ended", || {
         api.list("/v1/calls").filter(Vec::is_empty)
     });
     crm.ok("Ping");
@@ -49,14 +49,14 @@ fn wait_for_idle(api: &Api, crm: &mut Client) {
 }
 
 fn wait_for_digits(call: &Call, digits: &str) {
-    eventually(TIMEOUT, digits, || {
+    eventually(DEADLINE, digits, || {
         (call.audio().counts().digits == digits).then_some(())
     });
 }
 
 fn hints_and_spying(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
     let originate = "Originate Channel=PJSIP/1001 Application=Dial Data=PJSIP/030123456@carrier,30 Async=true \
-        ChannelId=crm-1 Account=lead-17 CallerID=<+15550100> Variable=caller=1002,TIMEOUT(absolute)=600,broken \
+        ChannelId=crm-1 Account=lead-17 CallerID=<+15550100> Variable=caller=1002,DEADLINE(absolute)=600,broken \
         Variable=PJSIP_HEADER(add,Call-Info)=<sip:x>;answer-after=0";
     crm.ok(originate);
     let agent = phones.ringing("1001");
@@ -89,7 +89,7 @@ fn hints_and_spying(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
     );
     assert_eq!(supervisor.register(phones.server, 600), Some(200));
     crm.ok("Originate Channel=PJSIP/1003 Application=ChanSpy Data=PJSIP/1001,q Async=true");
-    let spy = supervisor.incoming(0, TIMEOUT).expect("it rings");
+    let spy = supervisor.incoming(0, DEADLINE).expect("it rings");
     spy.answer();
     crm.event("OriginateResponse response=Success application=ChanSpy");
     hears_only(&spy, &[440, 620], &[800]);
@@ -113,7 +113,7 @@ fn hints_and_spying(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
     );
     agent.hang_up();
     customer.hang_up();
-    assert!(spy.ended(TIMEOUT).is_some());
+    assert!(spy.ended(DEADLINE).is_some());
 }
 
 fn customer_first_and_redirect(phones: &Phones, crm: &mut Client) {
@@ -130,9 +130,9 @@ fn customer_first_and_redirect(phones: &Phones, crm: &mut Client) {
     crm.ok(&format!("Redirect Channel={channel} Exten=1001"));
     let first = phones.ringing("1001");
     crm.ok(&format!("Redirect Channel={channel} Exten=1002"));
-    assert!(first.ended(TIMEOUT).is_some());
+    assert!(first.ended(DEADLINE).is_some());
     phones.answer(crm, "1002");
-    eventually(TIMEOUT, "audio flows", || {
+    eventually(DEADLINE, "audio flows", || {
         customer.audio().hears(620).then_some(())
     });
     customer.hang_up();
@@ -155,7 +155,7 @@ fn rest(cluster: &Cluster, phones: &Phones, api: &Api) {
     customer.answer();
     let agent = phones.ringing("1001");
     agent.answer();
-    eventually(TIMEOUT, "audio flows both ways", || {
+    eventually(DEADLINE, "audio flows both ways", || {
         (customer.audio().hears(620) && agent.audio().hears(440)).then_some(())
     });
     post(&format!("/{id}/dtmf"), json!({"digits": "1x"}), 400);
@@ -167,7 +167,7 @@ fn rest(cluster: &Cluster, phones: &Phones, api: &Api) {
     post(&format!("/{id}/resume"), json!({}), 200);
     post(&format!("/{id}/transfer"), json!({"to": "1002"}), 200);
     phones.ringing("1002").answer();
-    assert!(agent.ended(TIMEOUT).is_some());
+    assert!(agent.ended(DEADLINE).is_some());
     post(&format!("/{id}/hangup"), json!({}), 200);
-    assert!(customer.ended(TIMEOUT).is_some());
+    assert!(customer.ended(DEADLINE).is_some());
 }

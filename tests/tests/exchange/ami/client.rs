@@ -7,10 +7,8 @@ use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 
 use serde_json::Value;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs::fixture;
-
-use super::TIMEOUT;
 
 /// Headers by lower-case name.
 pub type Message = BTreeMap<String, String>;
@@ -30,7 +28,7 @@ pub struct Client {
 
 impl Client {
     pub fn connect(host: IpAddr) -> Self {
-        let stream = eventually(TIMEOUT, "AMI listens", || {
+        let stream = eventually(DEADLINE, "AMI listens", || {
             TcpStream::connect((host, 5038)).ok()
         });
         let lines = BufReader::new(stream.try_clone().expect("a socket")).lines();
@@ -187,7 +185,7 @@ impl Client {
 
     pub fn is_disconnected(&mut self) -> bool {
         loop {
-            match self.input.recv_timeout(TIMEOUT) {
+            match self.input.recv_timeout(DEADLINE) {
                 Ok(message) => self.log.push(message),
                 Err(error) => return error == RecvTimeoutError::Disconnected,
             }
@@ -199,7 +197,7 @@ impl Client {
             if let Some(index) = self.unclaimed.iter().position(&matches) {
                 return self.unclaimed.remove(index);
             }
-            let message = self.input.recv_timeout(TIMEOUT).unwrap_or_else(|error| {
+            let message = self.input.recv_timeout(DEADLINE).unwrap_or_else(|error| {
                 panic!("{what}: {error}\n{}", super::asterisk::trace(&self.log))
             });
             self.log.push(message.clone());

@@ -4,15 +4,16 @@ use std::collections::BTreeMap;
 use std::net::UdpSocket;
 
 use jiff::Timestamp;
-use strowger_tests::cluster::{Cluster, spawn};
-use strowger_tests::poll::eventually;
+use strowger_tests::cluster::Cluster;
+use strowger_tests::poll::{DEADLINE, eventually};
+use strowger_tests::process::Process;
 
-use super::{Phones, TIMEOUT};
+use super::Phones;
 
 #[test]
 fn exports_append_in_order_and_hep_joins_the_legs() {
     let mut collector = None;
-    let cluster = Cluster::start_in("ami.toml", |_| {
+    let cluster = Cluster::sized_in(1, "ami.toml", |_| {
         let socket = collector.insert(UdpSocket::bind("127.0.0.1:0").expect("a free port"));
         vec![(
             "STROWGER__LOG__HEP".to_owned(),
@@ -25,13 +26,13 @@ fn exports_append_in_order_and_hep_joins_the_legs() {
         out
     };
     let log_with = |words: &str| {
-        eventually(TIMEOUT, words, || {
+        eventually(DEADLINE, words, || {
             Some(run("queue log --from yesterday")).filter(|log| log.contains(words))
         })
     };
     let mut follow = cluster.client();
     follow.args(["queue", "log", "--follow", "--from", "yesterday"]);
-    let (mut follower, followed) = spawn(follow);
+    let follower = Process::spawn(&follow);
 
     let phones = Phones::of(&cluster);
     run("site set agent.ann.name=Ann");
@@ -41,7 +42,7 @@ fn exports_append_in_order_and_hep_joins_the_legs() {
     log_with("CONNECT");
     legs_share_a_correlation_id(&collector.expect("bound"));
     let short = phones.carrier.call(phones.server, "4000");
-    assert!(short.answered(TIMEOUT));
+    assert!(short.answered(DEADLINE));
     short.hang_up();
     log_with("ABANDON");
     let cut = Timestamp::now();
@@ -54,17 +55,18 @@ fn exports_append_in_order_and_hep_joins_the_legs() {
         run(&format!("queue log --from {cut} --whole-calls --names")).contains("|Ann|CONNECT|")
     );
     // Its notices on stderr share the channel.
-    let mut followed = std::iter::from_fn(|| followed.recv_timeout(TIMEOUT).ok())
-        .filter(|line| line.contains('|'));
     for line in whole.lines() {
-        assert_eq!(followed.next().as_deref(), Some(line));
+        let followed = follower.wait_for_line(line, |printed| {
+            printed.contains('|').then(|| printed.to_owned())
+        });
+        assert_eq!(followed, line);
     }
-    follower.kill().expect("it still runs");
-    follower.wait().expect("it exits");
 }
 
 fn legs_share_a_correlation_id(collector: &UdpSocket) {
-    collector.set_read_timeout(Some(TIMEOUT)).expect("a socket");
+    collector
+        .set_read_timeout(Some(DEADLINE))
+        .expect("a socket");
     let (mut packet, mut legs) = (vec![0; 65_536], BTreeMap::new());
     while legs.len() < 2 {
         let length = collector.recv(&mut packet).expect("a packet");

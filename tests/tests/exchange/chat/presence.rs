@@ -2,6 +2,8 @@
 
 use std::time::Instant;
 
+use strowger_tests::poll::DEADLINE;
+
 use super::*;
 
 const PNG: &[u8] = b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\x01\0\0\0\x01\x08\0\0\0\0";
@@ -31,14 +33,14 @@ fn presence_crosses_nodes_and_does_not_flap_in_a_failover() {
     let path = visitor.path();
     let presence = || third.get(&path).expect("a survivor").json["presence"].clone();
     let agent = || third.list("/v1/agents").expect("a survivor").remove(0);
-    eventually(TIMEOUT, "the agent chats", || {
+    eventually(DEADLINE, "the agent chats", || {
         (agent()["chats"] == 1).then_some(())
     });
 
     // Both clients return later than their usual timeouts allow.
     cluster.kill(leader);
     let (killed, mut stream) = (Instant::now(), None);
-    eventually(TIMEOUT, "the grace period ends", || {
+    eventually(DEADLINE, "the grace period ends", || {
         assert_eq!(
             json!([
                 presence()["gone_at"],
@@ -62,7 +64,7 @@ fn presence_crosses_nodes_and_does_not_flap_in_a_failover() {
     visitor.write(&json!({"type": "page", "url": "https://shop.example/cart?token=1"}));
     visitor.write(&json!({"type": "typing", "typing": true}));
     let expected = json!({"gone_at": null, "page": "https://shop.example/cart", "typing": true});
-    eventually(TIMEOUT, "the hints arrive", || {
+    eventually(DEADLINE, "the hints arrive", || {
         (presence() == expected).then_some(())
     });
     ureq::put(format!("{}{path}/typing", third.base()))
@@ -76,13 +78,13 @@ fn presence_crosses_nodes_and_does_not_flap_in_a_failover() {
     }
 
     drop((visitor, stream));
-    eventually(TIMEOUT, "both have gone", || {
+    eventually(DEADLINE, "both have gone", || {
         (presence()["gone_at"].is_string() && agent()["inbox_connected"] == false).then_some(())
     });
     assert_eq!(agent()["state"], "no_phone");
     assert_eq!(Visitor::new(second.base(), 2).status["online"], false);
     let _returned = Visitor::new(second.base(), 1);
-    eventually(TIMEOUT, "the visitor is back", || {
+    eventually(DEADLINE, "the visitor is back", || {
         presence()["gone_at"].is_null().then_some(())
     });
 }

@@ -1,6 +1,7 @@
 //! Waiting chats in live thresholds and on the wallboard.
 
 use strowger_tests::browser::{self as chromium, Browser};
+use strowger_tests::poll::DEADLINE;
 
 use super::*;
 use crate::alarms::{is_over, stands};
@@ -44,14 +45,14 @@ fn a_waiting_chat_trips_the_alarm_and_leads_a_wallboard_of_forty_queues() {
     let mut wall = Browser::start(&program, (1920, 1080));
     wall.resize((1920, 1080));
     wall.open(&format!("{}/wall#token={token}", api.base()));
-    wall.shows_in(TIMEOUT, "#headline", "1 (1 chat)");
+    wall.shows_in(DEADLINE, "#headline", "1 (1 chat)");
     wall.assert_accessible("wallboard-40-queues");
     let is_readable = "[...document.querySelectorAll('#queues th')].every((cell) =>
         parseFloat(getComputedStyle(cell).fontSize) >= 31 &&
         cell.getBoundingClientRect().bottom <= document.querySelector('#legend').offsetTop)";
     assert_eq!(wall.run(is_readable), true);
-    wall.shows_in(TIMEOUT, "#queues", "customer-service-39");
-    wall.shows_in(TIMEOUT, "#queues tr", "!! main");
+    wall.shows_in(DEADLINE, "#queues", "customer-service-39");
+    wall.shows_in(DEADLINE, "#queues tr", "!! main");
 
     cli(
         &cluster,

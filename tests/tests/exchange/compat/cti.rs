@@ -4,9 +4,9 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use strowger_tests::manual;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::fixture::{SERVER, SOON};
+use super::fixture::SERVER;
 
 pub const AMI_PORT: u16 = 5038;
 pub const CSTA_PORT: u16 = 4721;
@@ -63,10 +63,10 @@ impl Protocol {
 }
 
 fn connect(port: u16) -> TcpStream {
-    let stream = eventually(SOON, "the CTI port is open", || {
+    let stream = eventually(DEADLINE, "the CTI port is open", || {
         TcpStream::connect((SERVER.ip(), port)).ok()
     });
-    stream.set_read_timeout(Some(SOON)).expect("a socket");
+    stream.set_read_timeout(Some(DEADLINE)).expect("a socket");
     stream
 }
 

@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
@@ -12,13 +11,12 @@ use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::daemon::{self, Daemon};
 use strowger_tests::network::Network;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::programs;
 use tempfile::TempDir;
 
 use super::cti;
 
-pub const SOON: Duration = Duration::from_secs(20);
 pub const SERVER: std::net::SocketAddr =
     std::net::SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 5060);
 
@@ -197,7 +195,7 @@ impl Fixture {
         let recorded: Map<String, Value> = serde_json::from_str(&recorded).expect("JSON");
         let mut found = Vec::new();
         // A node that has just started may still be catching up.
-        within_time(SOON, || {
+        within_time(DEADLINE, || {
             found.clear();
             for (path, old) in &recorded {
                 differences(path, old, &response(api, path), &mut found);
@@ -212,7 +210,7 @@ impl Fixture {
         // 2001 was imported, and is not in the site file.
         let [phone, _] = ["1002", "2001"].map(registered);
         let call = phone.call(SERVER, "4009");
-        let music = call.wait(SOON, |_| call.audio().hears(MUSIC_HZ));
+        let music = call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ));
         assert!(music.is_some(), "{:?}", call.view());
         call.hang_up();
         self.cli(home, "site rollback 1");
@@ -243,7 +241,7 @@ pub fn registered(extension: &str) -> Phone {
         &format!("fixture-secret-{extension}"),
         700,
     );
-    eventually(SOON, "the stored password is accepted", || {
+    eventually(DEADLINE, "the stored password is accepted", || {
         (phone.register(SERVER, 3_600) == Some(200)).then_some(())
     });
     phone
@@ -279,7 +277,7 @@ pub fn response(api: &Api, path: &str) -> Value {
 
     if path == "/v1/events" {
         let mut stream = api.events("0").expect("the node runs");
-        let events = std::iter::from_fn(|| within_time(SOON, || stream.poll().ok()?));
+        let events = std::iter::from_fn(|| within_time(DEADLINE, || stream.poll().ok()?));
         return events.take(EVENTS).collect();
     }
     match api.download(path) {

@@ -3,8 +3,9 @@
 use std::fs::File;
 
 use strowger_tests::daemon::Daemon;
+use strowger_tests::poll::DEADLINE;
 
-use super::fixture::{Fixture, SOON, registered, response};
+use super::fixture::{Fixture, registered, response};
 
 /// Names, sizes, modification times and hashes of everything in a directory.
 fn fingerprint(fixture: &Fixture, folder: &str) -> String {
@@ -74,7 +75,7 @@ fn backup_migrates_and_its_callback_is_dialled() {
     let _agent = registered("1003");
     fixture.cli("restored", "agent sign-in a2");
     let invite = carrier
-        .incoming(0, SOON)
+        .incoming(0, DEADLINE)
         .expect("the customer is called")
         .peer_message();
     assert!(invite.user("To").ends_with("13800138000"), "{invite:?}");

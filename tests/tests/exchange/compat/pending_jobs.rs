@@ -1,15 +1,13 @@
 //! Work that a release left pending is completed, once.
 
 use std::sync::mpsc::{Receiver, channel};
-use std::time::Duration;
 
 use strowger_tests::mock_server::{Response, serve, serve_http};
-use strowger_tests::poll::within_time;
+use strowger_tests::poll::{DEADLINE, within_time};
 
 use super::fixture::{Fixture, response};
 use crate::provider_faults::mocks::smtp;
 
-const TIMEOUT: Duration = Duration::from_secs(90);
 const SMTP: &str = "smtp://127.0.0.88:2525";
 
 /// Three write-backs, a transcription, a fax, a reply, an archived object's deletion and a dead letter.
@@ -50,7 +48,7 @@ fn level_2_pending_jobs_run() {
 
     let (api, mut requests) = (node.api(), Vec::<String>::new());
     let mut counts = [0; LEVEL_2.len()];
-    let drained = within_time(TIMEOUT, || {
+    let drained = within_time(DEADLINE, || {
         let is_drained = api.list("/v1/jobs")?.is_empty();
         requests.extend(received.try_iter());
         counts = LEVEL_2.map(|words| {

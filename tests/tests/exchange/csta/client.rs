@@ -6,12 +6,10 @@ use std::net::{IpAddr, TcpStream};
 use std::path::Path;
 use std::sync::Arc;
 
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned, crypto};
-
-use super::TIMEOUT;
 
 const NAMESPACE: &str = "http://www.ecma-international.org/standards/ecma-323/csta/ed3";
 
@@ -28,10 +26,10 @@ impl Client {
     /// Connects over TCP, or over TLS if a CA file is given.
     pub fn connect(host: IpAddr, authority: Option<&Path>) -> Self {
         let port: u16 = if authority.is_some() { 4722 } else { 4721 };
-        let socket = eventually(TIMEOUT, "CSTA listens", || {
+        let socket = eventually(DEADLINE, "CSTA listens", || {
             TcpStream::connect((host, port)).ok()
         });
-        socket.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
+        socket.set_read_timeout(Some(DEADLINE)).expect("a timeout");
         let stream: Box<dyn Stream> = match authority {
             None => Box::new(socket),
             Some(authority) => {

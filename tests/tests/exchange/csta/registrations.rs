@@ -1,11 +1,14 @@
 //! What a DMCC application registers for: call-type monitors, routing and the system status.
 
+use std::time::Duration;
+
 use serde_json::json;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Policy;
+use strowger_tests::poll::DEADLINE;
 
 use super::client::{Client, connection, login, monitor, tag, text};
-use super::{TIMEOUT, phone, start, token};
+use super::{phone, start, token};
 
 fn session(cluster: &Cluster, token: &str) -> Client {
     let mut client = Client::connect(cluster.service(0).ip(), None);
@@ -105,7 +108,7 @@ fn an_application_routes_queue_calls() {
     client.fails("RouteSelect", &select("5555"), "invalidObjectState");
     client.notify("RouteSelect", &select("1004"));
     client.sees("RouteUsed 1004, RouteEnd");
-    expert.incoming(0, TIMEOUT).expect("the routed call");
+    expert.incoming(0, DEADLINE).expect("the routed call");
     client.fails("RouteSelect", &select("1004"), "invalidRouteingCrossRefID");
     call.hang_up();
 
@@ -116,7 +119,7 @@ fn an_application_routes_queue_calls() {
     let (_call, dialog) = request(&mut client);
     client.notify("RouteEnd", &dialog);
     agent
-        .incoming(0, TIMEOUT / 2)
+        .incoming(0, Duration::from_secs(15))
         .expect("an offer before the timeout");
     let id = tag(
         "routeRegisterReqID",

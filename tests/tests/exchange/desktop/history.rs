@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::chat::Visitor;
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::{TIMEOUT, caller, desk_phone, post};
+use super::{caller, desk_phone, post};
 use crate::agent_page::page;
 
 const PROMISE: &str = "We will refund 80 euros";
@@ -25,10 +25,10 @@ fn write_to(cluster: &Cluster, customer: &Value, account: &str, subject: &str) -
 }
 
 fn read_promise(page: &mut Browser, list: &str, id: &str) {
-    page.shows_in(TIMEOUT, list, "Broken pump");
+    page.shows_in(DEADLINE, list, "Broken pump");
     assert!(!page.text().contains("Overdue invoice"));
     page.click(&format!("{list} [value={id}]"));
-    page.shows_in(TIMEOUT, "dialog", PROMISE);
+    page.shows_in(DEADLINE, "dialog", PROMISE);
     page.press("Escape");
 }
 
@@ -57,16 +57,16 @@ fn agent_reads_the_history_of_their_queues() {
     page.click(".offered .go");
     read_promise(&mut page, "#contacts", &own);
     follow_script(&cluster, &mut page, &mut visitor);
-    page.shows_in(TIMEOUT, "#today dd", "1");
+    page.shows_in(DEADLINE, "#today dd", "1");
 
     let (phone, caller) = (desk_phone(&cluster), caller());
     let _call = caller.call(cluster.service(1), "4008");
-    phone.incoming(0, TIMEOUT).expect("it rings").answer();
-    page.shows_in(TIMEOUT, "#today dd", "2");
-    page.shows_in(TIMEOUT, "#contacts", "order: yes");
+    phone.incoming(0, DEADLINE).expect("it rings").answer();
+    page.shows_in(DEADLINE, "#today dd", "2");
+    page.shows_in(DEADLINE, "#contacts", "order: yes");
     read_promise(&mut page, "#contacts", &own);
     page.shortcut("H");
-    page.shows_in(TIMEOUT, "#tool", "Web chat");
+    page.shows_in(DEADLINE, "#tool", "Web chat");
     page.type_text("refund");
     page.click("#this-customer");
     read_promise(&mut page, "#tool", &own);
@@ -102,9 +102,9 @@ fn agent_reads_the_history_of_their_queues() {
 }
 
 fn follow_script(cluster: &Cluster, page: &mut Browser, visitor: &mut Visitor) {
-    page.shows_in(TIMEOUT, "#script", "Have you ordered");
+    page.shows_in(DEADLINE, "#script", "Have you ordered");
     page.shortcut("1");
-    eventually(TIMEOUT, "the answer is stored", || {
+    eventually(DEADLINE, "the answer is stored", || {
         (cluster.api(1).get(&visitor.path()).ok()?.json["script"] == "order: yes").then_some(())
     });
     page.reload();
@@ -114,6 +114,6 @@ fn follow_script(cluster: &Cluster, page: &mut Browser, visitor: &mut Visitor) {
     visitor
         .read_until(|frame| frame.to_string().contains("order number"))
         .expect("the step's text");
-    page.shows_in(TIMEOUT, "#transcript", "Sent");
+    page.shows_in(DEADLINE, "#transcript", "Sent");
     page.click("#thread-close");
 }

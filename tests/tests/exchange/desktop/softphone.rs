@@ -6,13 +6,13 @@ use serde_json::Value;
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::{Cluster, node_number};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::{LATENCY, TIMEOUT, await_true};
+use super::{LATENCY, await_true};
 use crate::agent_page::{await_state, hear_each_other, page, start_softphone};
 
 fn only_call(cluster: &Cluster) -> Value {
-    eventually(TIMEOUT, "one call", || {
+    eventually(DEADLINE, "one call", || {
         cluster
             .any_api()
             .list("/v1/calls")
@@ -39,7 +39,7 @@ fn call_survives_reloads_and_moves_between_tabs() {
         tone_hz: 440,
         answers: false,
     });
-    assert!(caller.registers(TIMEOUT), "{}", caller.log());
+    assert!(caller.registers(DEADLINE), "{}", caller.log());
     let mut first = page(&cluster, &chromium);
     start_softphone(&mut first);
     first.shortcut("i");
@@ -47,39 +47,39 @@ fn call_survives_reloads_and_moves_between_tabs() {
     let mut second = first.new_tab();
     let url = first.run("`${location.href}#token=${sessionStorage.token}`");
     second.open(url.as_str().expect("a URL"));
-    second.shows(TIMEOUT, "Use here");
+    second.shows(DEADLINE, "Use here");
     second.assert_accessible("second-tab");
 
     caller.dial(&format!("sip:4008@{}", cluster.service(1).ip()));
-    first.shows_in(TIMEOUT, "#phone-state", "ringing");
+    first.shows_in(DEADLINE, "#phone-state", "ringing");
     first.click("#do-answer");
     hear_each_other(&mut first, &caller);
     let call = only_call(&cluster);
     first.click("#do-mute");
     first.click("#do-hold");
-    first.shows(TIMEOUT, "Resume");
+    first.shows(DEADLINE, "Resume");
     first.reload();
-    first.shows_in(TIMEOUT, "#phone-state", "on call");
+    first.shows_in(DEADLINE, "#phone-state", "on call");
     first.click("#do-unmute");
     first.click("#do-resume");
     hear_each_other(&mut first, &caller);
 
     start_softphone(&mut second);
-    first.shows(TIMEOUT, "Use here");
+    first.shows(DEADLINE, "Use here");
     hear_each_other(&mut second, &caller);
     second.open("about:blank");
-    first.shows_in(TIMEOUT, "#phone-state", "on call");
+    first.shows_in(DEADLINE, "#phone-state", "on call");
     hear_each_other(&mut first, &caller);
 
     first.set_latency(LATENCY);
     first.reload();
-    first.shows_in(TIMEOUT, "#phone-state", "on call");
+    first.shows_in(DEADLINE, "#phone-state", "on call");
     hear_each_other(&mut first, &caller);
     assert_eq!(only_call(&cluster)["id"], call["id"]);
 
     first.set_latency(Duration::ZERO);
     first.open("about:blank");
-    eventually(TIMEOUT, "the caller is requeued", || {
+    eventually(DEADLINE, "the caller is requeued", || {
         (only_call(&cluster)["state"] != call["state"]).then_some(())
     });
     first.open(url.as_str().expect("a URL"));
@@ -97,10 +97,10 @@ fn resumed_call_survives_failover(cluster: &mut Cluster, page: &mut Browser, cal
     hear_each_other(page, caller);
     let owner = only_call(cluster)["node"].clone();
     cluster.kill(node_number(&owner).expect("a node"));
-    eventually(TIMEOUT, "the call fails over", || {
+    eventually(DEADLINE, "the call fails over", || {
         (only_call(cluster)["node"] != owner).then_some(())
     });
     hear_each_other(page, caller);
     caller.hang_up();
-    page.shows_in(TIMEOUT, "#phone-state", "ready");
+    page.shows_in(DEADLINE, "#phone-state", "ready");
 }

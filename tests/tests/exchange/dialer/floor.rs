@@ -9,11 +9,11 @@ use serde_json::{Value, json};
 use strowger_tests::api::Api;
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 use strowger_tests::rtp::Light;
 
-use super::{CARRIER, SOON, number, phone};
+use super::{CARRIER, number, phone};
 
 /// Name, pacing and first lead.
 const CAMPAIGNS: [(&str, &str, usize); 2] = [
@@ -61,7 +61,7 @@ fn a_supervisor_runs_two_campaigns_through_a_node_kill() {
     floor.for_both("list resume NAME day0");
 
     // Once every agent's call rings, no INVITE is between its commit and the wire.
-    eventually(4 * SOON, "every agent's call rings", || {
+    eventually(2 * DEADLINE, "every agent's call rings", || {
         floor.work(12);
         (floor.carrier.calls().len() == 12 + AGENTS.len()).then_some(())
     });
@@ -124,7 +124,7 @@ impl Floor {
     }
 
     fn get(&self, path: &str) -> Value {
-        eventually(SOON, path, || {
+        eventually(DEADLINE, path, || {
             self.supervisor
                 .get(path)
                 .ok()
@@ -207,7 +207,7 @@ impl Floor {
 
     /// Waits until survivors have cancelled its calls: a callee's response before that would be lost.
     fn kill_a_dialling_node(&mut self, token: &str) {
-        let calls = eventually(SOON, "only the ringing calls are live", || {
+        let calls = eventually(DEADLINE, "only the ringing calls are live", || {
             self.supervisor
                 .list("/v1/calls")
                 .filter(|calls| calls.len() == AGENTS.len())
@@ -217,7 +217,7 @@ impl Floor {
         let node = node_number(owner).expect("a node");
         self.supervisor = self.cluster.api(node % 3 + 1).with_token(token);
         self.cluster.kill(node);
-        eventually(SOON, "the lost calls are cancelled", || {
+        eventually(DEADLINE, "the lost calls are cancelled", || {
             let cancelled = self
                 .carrier
                 .calls()
@@ -229,7 +229,7 @@ impl Floor {
 
     /// Works until no task is due and every agent is ready.
     fn finish(&self) {
-        eventually(6 * SOON, "the lists are worked off", || {
+        eventually(2 * DEADLINE, "the lists are worked off", || {
             self.work(usize::MAX);
             let soon = (jiff::Timestamp::now() + Duration::from_secs(120)).to_string();
             let is_done = |name: &str| {

@@ -1,5 +1,7 @@
 //! A campaign through a relay with its own login, a quota and rewritten Message-IDs.
 
+use strowger_tests::poll::DEADLINE;
+
 use super::*;
 
 const RELAY: &str = r#"smtp_user = "relay"
@@ -32,13 +34,13 @@ fn a_quota_pauses_the_campaign(cluster: &Cluster, provider: &Provider) {
     let keys = ["email=support", "subject=News", "per_minute=1200"];
     start_text_campaign(cluster, &keys, &format!("E-Mail,Name\n{}", rows.concat()));
     let campaign = || cluster.any_api().list("/v1/campaigns")?.pop();
-    let paused = eventually(SOON, "the campaign shows the quota", || {
+    let paused = eventually(DEADLINE, "the campaign shows the quota", || {
         campaign().filter(|campaign| field(campaign, "blocked_by").contains("550 5.4.5"))
     });
     assert_eq!([&paused["due"], &paused["done"]], [6, 2]);
     send(cluster, "deferred", "deferred");
     provider.run("rm quota");
-    eventually(SOON, "all are reached", || {
+    eventually(DEADLINE, "all are reached", || {
         campaign().filter(|campaign| campaign["reached"] == 8)
     });
     assert_eq!(provider.sent().len(), 8);

@@ -10,9 +10,9 @@ use strowger_tests::browser::{self, Browser, element};
 use strowger_tests::clock::{Clock, Moment};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::{ACCOUNT, PASSWORD, Provider, SOON, configure, field, post};
+use super::{ACCOUNT, PASSWORD, Provider, configure, field, post};
 
 const SITE: &str = r#"signature = "{agent}\nAcme Support"
 survey = "How did we do? Reply with a digit from 1 to 5."
@@ -141,15 +141,15 @@ fn sign_in(cluster: &Cluster, chromium: &Path, agent: &str) -> Browser {
         token.trim()
     ));
     page.click("#do-sign_in");
-    page.shows(SOON, "Sign out");
+    page.shows(DEADLINE, "Sign out");
     page
 }
 
 fn sign_out(mut page: Browser, list: &str) {
-    page.shows_in(SOON, list, SUBJECT);
+    page.shows_in(DEADLINE, list, SUBJECT);
     page.click("#do-sign_out");
-    page.shows_in(SOON, "#state", "Signed out");
-    page.shows_in(SOON, list, SUBJECT);
+    page.shows_in(DEADLINE, "#state", "Signed out");
+    page.shows_in(DEADLINE, list, SUBJECT);
 }
 
 /// Waits for a property of an element to have a value.
@@ -160,7 +160,7 @@ pub(super) fn await_property(
     value: impl Into<Value>,
 ) {
     let (script, value) = (format!("{}?.{property}", element(selector)), value.into());
-    eventually(SOON, &format!("{script} is {value}"), || {
+    eventually(DEADLINE, &format!("{script} is {value}"), || {
         (page.run(&script) == value).then_some(())
     });
 }
@@ -171,7 +171,7 @@ fn await_in_view(page: &mut Browser, selector: &str) {
         "{{ const one = {}, {{ x, y }} = one.getBoundingClientRect(); one.contains(document.elementFromPoint(x + 9, y + 9)) }}",
         element(selector)
     );
-    eventually(SOON, &format!("{selector} is in view"), || {
+    eventually(DEADLINE, &format!("{selector} is in view"), || {
         (page.run(&script) == true).then_some(())
     });
 }
@@ -208,11 +208,11 @@ fn receive_complaint(provider: &Provider, li: &mut Browser) -> Vec<u8> {
     await_property(li, "#reply-cc", "value", BEN);
     await_property(li, "#transcript img", "naturalWidth", 900);
     await_in_view(li, "#transcript .prose");
-    li.shows_in(SOON, ".mail-head", &format!("Cc: {BEN}"));
+    li.shows_in(DEADLINE, ".mail-head", &format!("Cc: {BEN}"));
     assert!(!li.text().contains("Terms of delivery"));
     li.assert_accessible("complaint-1-mail");
     li.click(".fold");
-    li.shows(SOON, "Terms of delivery");
+    li.shows(DEADLINE, "Terms of delivery");
     li.click(".fold");
     BASE64_STANDARD.decode(photo).expect("Base64")
 }
@@ -232,32 +232,32 @@ fn reply_and_forward(provider: &Provider, li: &mut Browser, photo: &[u8]) {
     li.click("#mode-forward");
     li.type_text(SUPPLIER);
     li.fill("#reply", "Can you send a new door, and at what price?");
-    li.shows_in(SOON, "#audience", "Not to the customer");
-    li.shows_in(SOON, "#editor", "Saved");
+    li.shows_in(DEADLINE, "#audience", "Not to the customer");
+    li.shows_in(DEADLINE, "#editor", "Saved");
     li.reload();
     await_property(li, "#reply-to", "value", SUPPLIER);
-    li.shows_in(SOON, "#reply-source", "door.jpg");
+    li.shows_in(DEADLINE, "#reply-source", "door.jpg");
     li.assert_accessible("complaint-2-forward");
     li.click("#send");
     let forward = provider.expect_sent("Can you send");
     assert_eq!(forward["rcpt_to"], json!([SUPPLIER]));
     assert_eq!(forward["files"], json!({"door.jpg": hex::encode(photo)}));
-    li.shows_in(SOON, ".side .delivery", "Sent");
+    li.shows_in(DEADLINE, ".side .delivery", "Sent");
 }
 
 fn snooze_with_a_draft(li: &mut Browser) {
     li.fill("#reply", DRAFT);
-    li.shows_in(SOON, "#editor", "Saved");
+    li.shows_in(DEADLINE, "#editor", "Saved");
     li.click("#thread-snooze");
-    li.shows_in(SOON, "#choice-3", "Tomorrow");
+    li.shows_in(DEADLINE, "#choice-3", "Tomorrow");
     li.assert_accessible("complaint-3-snooze");
     li.click("#choice-3");
-    li.shows_in(SOON, "#owned-snoozed", "09:00");
+    li.shows_in(DEADLINE, "#owned-snoozed", "09:00");
     li.assert_accessible("complaint-4-snoozed");
 }
 
 fn hear_from_the_supplier(provider: &Provider, li: &mut Browser) {
-    li.shows_in(SOON, ".offered", "Snooze ended");
+    li.shows_in(DEADLINE, ".offered", "Snooze ended");
     li.click("#accept");
     await_property(li, "#reply", "value", DRAFT);
     let forward = provider.expect_sent("Can you send");
@@ -266,7 +266,7 @@ fn hear_from_the_supplier(provider: &Provider, li: &mut Browser) {
         &forward,
         "It ships today. Your trade price is 38 euros.",
     ));
-    li.shows_in(SOON, ".customer.side", "trade price");
+    li.shows_in(DEADLINE, ".customer.side", "trade price");
     await_in_view(li, ".customer.side .prose");
     await_property(li, "#reply-to", "value", ANNA);
     li.assert_accessible("complaint-5-supplier");
@@ -276,7 +276,7 @@ fn reply_across_a_node_kill(cluster: &mut Cluster, provider: &Provider, li: &mut
     cluster.kill(1);
     li.fill("#reply", PROMISE);
     li.click("#send-pending");
-    li.shows_in(SOON, "#owned-pending", SUBJECT);
+    li.shows_in(DEADLINE, "#owned-pending", SUBJECT);
     let reply = provider.expect_sent(&format!("{DRAFT}{PROMISE}"));
     assert_eq!(reply["rcpt_to"], json!([ANNA, BEN]));
     for secret in [SUPPLIER, "price"] {
@@ -292,10 +292,10 @@ fn bounce(provider: &Provider, li: &mut Browser) {
          --b\nContent-Type: text/rfc822-headers\n\nMessage-ID: {}\n--b--\n",
         field(&provider.expect_sent(DRAFT), "message-id")
     ));
-    li.shows_in(SOON, ".offered", "Delivery failed");
+    li.shows_in(DEADLINE, ".offered", "Delivery failed");
     li.click("#accept");
     li.shows_in(
-        SOON,
+        DEADLINE,
         "#transcript .error",
         &format!("Not delivered to {ANNA}"),
     );
@@ -319,10 +319,10 @@ fn take_the_call(cluster: &Cluster, tom: &mut Browser) {
     assert_eq!(phone.register(cluster.service(1), 600), Some(200));
     let anna = Phone::new([127, 0, 0, 71].into(), NUMBER, "", 620);
     let call = anna.call(cluster.service(1), "4009");
-    let ringing = phone.incoming(0, SOON).expect("the phone rings");
+    let ringing = phone.incoming(0, DEADLINE).expect("the phone rings");
     ringing.answer();
-    tom.shows_in(SOON, "#state", "On call");
-    tom.shows_in(SOON, "#contacts", SUBJECT);
+    tom.shows_in(DEADLINE, "#state", "On call");
+    tom.shows_in(DEADLINE, "#contacts", SUBJECT);
     tom.assert_accessible("complaint-7-call");
     tom.click("#contacts .past");
     for text in [
@@ -332,20 +332,20 @@ fn take_the_call(cluster: &Cluster, tom: &mut Browser) {
         "Internal note · Li Na",
         "I will resend tomorrow",
     ] {
-        tom.shows_in(SOON, "#viewer", text);
+        tom.shows_in(DEADLINE, "#viewer", text);
     }
     assert!(!tom.text().contains("Resend"), "the viewer is read-only");
     tom.assert_accessible("complaint-8-history");
     tom.click("#viewer .preview");
     await_property(tom, "#viewer img", "naturalWidth", 900);
     call.hang_up();
-    ringing.ended(SOON).expect("the call ends");
+    ringing.ended(DEADLINE).expect("the call ends");
 }
 
 fn resend_and_close(provider: &Provider, li: &mut Browser) {
     li.click("#owned-pending .item");
     await_property(li, ":focus", "id", "reply");
-    li.shows_in(SOON, "#transcript", "mailbox full");
+    li.shows_in(DEADLINE, "#transcript", "mailbox full");
     li.click("#language");
     li.assert_accessible("complaint-9-pending-zh");
     li.click("#language");
@@ -355,14 +355,14 @@ fn resend_and_close(provider: &Provider, li: &mut Browser) {
     await_property(li, "#transcript .resend", "type", Value::Null);
     li.fill("#reply", "As agreed by phone, our fitter comes at ten.");
     li.click("#send-close");
-    li.shows(SOON, "None active");
+    li.shows(DEADLINE, "None active");
     provider.expect_sent("As agreed");
 }
 
 fn answer_the_survey(cluster: &Cluster, provider: &Provider) {
     let survey = provider.expect_sent("How did we do?");
     provider.deliver(answer(ANNA, &survey, "5\n\nSent from my iPhone"));
-    let all = eventually(SOON, "the score is recorded", || {
+    let all = eventually(DEADLINE, "the score is recorded", || {
         let all = cluster.any_api().list("/v1/interactions?state=all")?;
         all.iter().any(|one| one["score"] == 5).then_some(all)
     });

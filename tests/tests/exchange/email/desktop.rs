@@ -1,8 +1,9 @@
 //! E-mail in the agent desktop's inbox, in Chromium.
 
 use strowger_tests::browser;
+use strowger_tests::poll::DEADLINE;
 
-use super::{ACCOUNT, PASSWORD, Provider, SOON, configure, mail};
+use super::{ACCOUNT, PASSWORD, Provider, configure, mail};
 use crate::agent_page::page;
 
 #[test]
@@ -18,10 +19,10 @@ fn agent_sees_the_delivery_status_of_replies_and_new_mail() {
     let mut page = page(&cluster, &chromium);
     page.click("#do-sign_in");
     page.click("#accept");
-    page.shows_in(SOON, "#thread", "订单");
+    page.shows_in(DEADLINE, "#thread", "订单");
     page.fill("#reply", "It ships today");
     page.click("#send");
-    page.shows_in(SOON, "#transcript .error", "No such user");
+    page.shows_in(DEADLINE, "#transcript .error", "No such user");
 
     page.click("#do-compose");
     assert_eq!(
@@ -38,7 +39,7 @@ fn agent_sees_the_delivery_status_of_replies_and_new_mail() {
         provider.expect_sent("It has shipped")["to"],
         "anna@example.org"
     );
-    page.shows_in(SOON, "#sent", "E-mail · Sent");
+    page.shows_in(DEADLINE, "#sent", "E-mail · Sent");
     page.assert_accessible("email");
 
     write_draft(&mut page);
@@ -58,7 +59,7 @@ fn agent_sees_the_delivery_status_of_replies_and_new_mail() {
     write_draft(&mut page);
     page.click("#who");
     page.click("#log-out");
-    page.shows_in(SOON, "dialog", "has not been sent");
+    page.shows_in(DEADLINE, "dialog", "has not been sent");
     page.click("#choice-1");
     expect_no_draft(&mut page);
 }
@@ -83,7 +84,7 @@ fn neither_a_draft_nor_an_unread_message_is_lost() {
         headers: {Authorization: `Bearer ${sessionStorage.token}`, 'Content-Type': 'application/json'}})";
     page.click("#reply");
     page.run(&save.replace("TEXT", "Dear Anna"));
-    super::eventually(SOON, "the other tab's draft appears", || {
+    super::eventually(DEADLINE, "the other tab's draft appears", || {
         (page.run("reply.value") == "Dear Anna").then_some(())
     });
     let keystroke = "reply.value = 'x'; reply.dispatchEvent(new Event('input'))";
@@ -91,21 +92,21 @@ fn neither_a_draft_nor_an_unread_message_is_lost() {
         "{keystroke}; {}",
         save.replace("TEXT", "We refund")
     ));
-    page.shows_in(SOON, ".recovered", "We refund");
+    page.shows_in(DEADLINE, ".recovered", "We refund");
 
     page.run("transcript.dispatchEvent(new Event('wheel'))");
     provider.deliver(format!(
         "From: anna@example.org\n{thread}\nOne more thing\n"
     ));
-    page.shows_in(SOON, "#unread-below", "new message");
+    page.shows_in(DEADLINE, "#unread-below", "new message");
     page.click("#thread-pending");
-    page.shows(SOON, "has a new message");
+    page.shows(DEADLINE, "has a new message");
     page.click("#unread-below");
-    super::eventually(SOON, "it is read", || {
+    super::eventually(DEADLINE, "it is read", || {
         (!page.text().contains("Show the new message")).then_some(())
     });
     page.click("#thread-pending");
-    page.shows(SOON, "· Pending");
+    page.shows(DEADLINE, "· Pending");
 }
 
 const HAS_DRAFT: &str = "JSON.stringify([localStorage, sessionStorage]).includes('Confidential')";
@@ -118,7 +119,7 @@ fn write_draft(page: &mut browser::Browser) {
 }
 
 fn expect_no_draft(page: &mut browser::Browser) {
-    super::eventually(SOON, "the draft is deleted", || {
+    super::eventually(DEADLINE, "the draft is deleted", || {
         (page.run(HAS_DRAFT) == false).then_some(())
     });
 }

@@ -1,5 +1,7 @@
 //! Connecting a mailbox that has old mail, with rules and a failover during the import.
 
+use strowger_tests::poll::DEADLINE;
+
 use super::*;
 
 const KEYS: &str = r#"auto_reply = "Thank you"
@@ -8,7 +10,7 @@ rules = [{from = "vip@*", priority = 50}]
 const OLD_MAILS: usize = 100;
 
 fn import_when(cluster: &Cluster, holds: impl Fn(&Value) -> bool) -> Value {
-    eventually(SOON * 4, "the import proceeds", || {
+    eventually(3 * DEADLINE, "the import proceeds", || {
         cluster
             .any_api()
             .list("/v1/email-imports")?

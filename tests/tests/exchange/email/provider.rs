@@ -10,11 +10,11 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use serde_json::Value;
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 use tempfile::TempDir;
 
-use crate::company_network::{SOON, Server, self_signed, shell, succeed};
+use crate::company_network::{Server, self_signed, shell, succeed};
 
 /// Dovecot refuses to access mail as root. The subfolder is 客服.
 const PREPARE: &str = r#"
@@ -78,7 +78,7 @@ impl Provider {
         )
         .spawn();
         self.dovecot = Some(child.expect("a shell"));
-        eventually(SOON, "Dovecot listens", || {
+        eventually(DEADLINE, "Dovecot listens", || {
             TcpStream::connect("127.0.0.1:1143").ok()
         });
     }
@@ -135,7 +135,7 @@ impl Provider {
                 .as_str()
                 .is_some_and(|body| body.starts_with(text))
         };
-        eventually(SOON, text, || self.sent().into_iter().find(matches))
+        eventually(DEADLINE, text, || self.sent().into_iter().find(matches))
     }
 }
 

@@ -4,15 +4,15 @@ use serde_json::Value;
 use strowger_tests::channel_failover;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::daemon::{Daemon, node_file, verb};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
 use super::provider::Provider;
-use super::{ACCOUNT, PASSWORD, SOON, configure, field, mail, received, start_text_campaign};
+use super::{ACCOUNT, PASSWORD, configure, field, mail, received, start_text_campaign};
 
 /// Waits until the SMTP server has accepted exactly one mail for each of these users.
 fn expect_recipients(provider: &Provider, expected: &[&str]) {
-    let sent = eventually(SOON, "the mail is sent", || {
+    let sent = eventually(DEADLINE, "the mail is sent", || {
         Some(provider.sent()).filter(|sent| sent.len() >= expected.len())
     });
     let users: Vec<&str> = sent
@@ -86,7 +86,7 @@ fn a_restore_repeats_no_mail_and_keeps_erasures() {
         status.contains("campaign:news") && status.contains("email:support"),
         "{status}"
     );
-    eventually(SOON, "the alarm is raised", || {
+    eventually(DEADLINE, "the alarm is raised", || {
         cli("alarm list").1.contains("SW0480").then_some(())
     });
     succeed(cli(
@@ -96,7 +96,7 @@ fn a_restore_repeats_no_mail_and_keeps_erasures() {
     assert!(!texts().contains("where is my order"));
 
     succeed(cli("restore resume email:support"));
-    let imported = eventually(SOON, "Bob's mail returns", || {
+    let imported = eventually(DEADLINE, "Bob's mail returns", || {
         Some(texts()).filter(|all| all.contains("may have been answered"))
     });
     assert!(
@@ -109,7 +109,7 @@ fn a_restore_repeats_no_mail_and_keeps_erasures() {
     succeed(cli("restore resume all"));
     succeed(cli("campaign resume news"));
     expect_recipients(&provider, &["lead", "once", "anna", "bob", "carl", "late"]);
-    eventually(SOON, "the alarm clears", || {
+    eventually(DEADLINE, "the alarm clears", || {
         (!cli("alarm list").1.contains("SW0480")).then_some(())
     });
 }

@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::complaint::await_property;
-use super::{ACCOUNT, PASSWORD, Provider, SOON, configure, mail, path, post, received};
+use super::{ACCOUNT, PASSWORD, Provider, configure, mail, path, post, received};
 use crate::agent_page::page;
 
 struct Shift {
@@ -42,7 +42,7 @@ impl Shift {
     fn accept(&mut self, from: &str, text: &str) -> Value {
         self.provider.deliver(mail(from, "", text));
         self.page.click(".offered .go");
-        self.page.shows_in(SOON, "#transcript", text);
+        self.page.shows_in(DEADLINE, "#transcript", text);
         await_property(
             &mut self.page,
             "#reply-to",
@@ -53,7 +53,7 @@ impl Shift {
     }
 
     fn await_field(&self, path: &str, name: &str, value: &str) {
-        eventually(SOON, &format!("{name} of {path} is {value}"), || {
+        eventually(DEADLINE, &format!("{name} of {path} is {value}"), || {
             (self.cluster.any_api().get(path).ok()?.json[name] == value).then_some(())
         });
     }
@@ -67,14 +67,15 @@ impl Shift {
         self.page.click("#destinations .item");
         self.page.click("#choice-1");
         for text in ["first question", "second question"] {
-            self.page.shows_in(SOON, "#transcript", text);
+            self.page.shows_in(DEADLINE, "#transcript", text);
         }
         await_property(&mut self.page, "#reply", "value", "ok, one moment");
         self.page.click("#discard");
         self.page.click("#choice-1");
         self.await_field(&path(&first, "/draft"), "text", "");
         self.page.click("#thread-assign");
-        self.page.shows_in(SOON, "dialog [value=a2]", "Signed out");
+        self.page
+            .shows_in(DEADLINE, "dialog [value=a2]", "Signed out");
         self.page.assert_accessible("inbox-assign");
         self.page.click("dialog [value=a2]");
         self.await_field(&path(&first, ""), "owner", "a2");
@@ -85,7 +86,7 @@ impl Shift {
         self.page.click("#thread-spam");
         self.page.click("#choice-1");
         self.await_field(&path(&offer, ""), "close_reason", "spam");
-        self.page.shows(SOON, "None active");
+        self.page.shows(DEADLINE, "None active");
         self.page.click("#tab-history");
         self.page
             .click(&format!("#tool .past[value={}]", offer["interaction"]));
@@ -113,7 +114,7 @@ impl Shift {
         self.page.fill("#reply", "Here it is");
         self.page.click("#send");
         self.page
-            .shows_in(SOON, "#notice", "invalid e-mail address \"dan\"");
+            .shows_in(DEADLINE, "#notice", "invalid e-mail address \"dan\"");
         await_property(&mut self.page, "#reply", "value", "Here it is");
         self.page.run("document.getElementById('reply-cc').focus()");
         self.page.type_text("@example.org");
@@ -126,7 +127,7 @@ impl Shift {
             ["bob@example.org", "dan@example.org"],
             ["carol@example.org"]
         ]);
-        eventually(SOON, "everybody has one copy", || {
+        eventually(DEADLINE, "everybody has one copy", || {
             let sent: Value = self
                 .provider
                 .sent()
@@ -143,12 +144,12 @@ impl Shift {
         let page = &mut self.page;
         page.fill("#reply", "Not yet");
         page.click("#send");
-        page.shows_in(SOON, "#transcript .error", "No such user");
+        page.shows_in(DEADLINE, "#transcript .error", "No such user");
         page.click("#show-overview");
         page.click("#view-problems");
         page.click("#overview input");
         page.click("#bulk-dismiss");
-        page.shows(SOON, "1 of 1 done");
+        page.shows(DEADLINE, "1 of 1 done");
         assert_eq!(
             self.cluster.any_api().list("/v1/message-problems"),
             Some(Vec::new())
@@ -157,7 +158,7 @@ impl Shift {
         page.click("#bulk-all");
         page.assert_accessible("inbox-overview");
         page.click("#bulk-close");
-        page.shows(SOON, "2 of 2 done");
-        page.shows(SOON, "None active");
+        page.shows(DEADLINE, "2 of 2 done");
+        page.shows(DEADLINE, "None active");
     }
 }

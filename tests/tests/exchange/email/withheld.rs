@@ -1,5 +1,7 @@
 //! Mail that the IMAP server withholds for a while.
 
+use strowger_tests::poll::DEADLINE;
+
 use super::*;
 
 #[test]
@@ -30,7 +32,9 @@ fn withheld_mail_arrives_late_and_deleted_mail_stays_deleted() {
         let alarms = cluster.any_api().list("/v1/alarms")?;
         Some(alarms.iter().any(|alarm| alarm["code"] == "SW1020"))
     };
-    eventually(SOON, "SW1020 is raised", || has_alarm().filter(|is| *is));
+    eventually(DEADLINE, "SW1020 is raised", || {
+        has_alarm().filter(|is| *is)
+    });
     assert_eq!(messages(&cluster).len(), 1);
 
     // The successor has only the cursor.
@@ -45,5 +49,5 @@ fn withheld_mail_arrives_late_and_deleted_mail_stays_deleted() {
         received(&cluster, text);
     }
     assert_eq!(messages(&cluster).len(), 4);
-    eventually(SOON, "SW1020 clears", || has_alarm().filter(|is| !is));
+    eventually(DEADLINE, "SW1020 clears", || has_alarm().filter(|is| !is));
 }

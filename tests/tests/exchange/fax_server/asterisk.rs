@@ -3,10 +3,10 @@
 use std::fs;
 
 use strowger_tests::asterisk::Asterisk;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::unpacked::Unpacked;
 
-use super::{TIMEOUT, pages, received, send, start};
+use super::{pages, received, send, start};
 
 const PJSIP: &str = "[udp]
 type = transport
@@ -80,7 +80,7 @@ fn pages_are_pixel_identical_both_ways() {
         received(&cluster, 4, &bitmaps),
         ["g711", "g711", "t38", "t38"]
     );
-    eventually(TIMEOUT, "all calls end", || {
+    eventually(2 * DEADLINE, "all calls end", || {
         cluster.any_api().list("/v1/calls").filter(Vec::is_empty)
     });
     let faxes = cluster.any_api().list("/v1/faxes").expect("a list");

@@ -1,10 +1,10 @@
 //! A party of a talk asks a colleague first, with one phone and one line: by a code, and by command.
 
 use strowger_tests::cluster::MUSIC_HZ;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::Flow;
-use super::house::{CALLER_HZ, FIRST_HZ, House, LAST_HZ, SOON, ends, hear_each_other, story, talk};
+use super::house::{CALLER_HZ, FIRST_HZ, House, LAST_HZ, ends, hear_each_other, story, talk};
 use crate::apart::hears;
 
 pub(super) fn flows() -> Vec<Flow> {
@@ -21,7 +21,7 @@ fn by_code(house: &House) {
     let [call, own] = talk(&caller, &called, house.at(0));
     // Keys that are no code are for the other party.
     call.audio().dial("*15#");
-    eventually(SOON, "the other party gets the keys", || {
+    eventually(DEADLINE, "the other party gets the keys", || {
         (own.audio().counts().digits == "*15#").then_some(())
     });
     for round in 0..2 {
@@ -29,14 +29,14 @@ fn by_code(house: &House) {
         hears(&call, MUSIC_HZ, "the caller on hold");
         own.audio().dial("1452#");
         let asked = third
-            .incoming(round, SOON)
+            .incoming(round, DEADLINE)
             .expect("the colleague is called");
         asked.answer();
         hear_each_other([(&own, FIRST_HZ), (&asked, LAST_HZ)]);
         hears(&call, MUSIC_HZ, "the caller on hold still");
         if round == 0 {
             own.audio().dial("*2");
-            asked.ended(SOON).expect("the colleague is let go");
+            asked.ended(DEADLINE).expect("the colleague is let go");
             assert_eq!(asked.audio().counts().digits, "", "codes are not");
             hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
         } else {
@@ -69,17 +69,17 @@ fn by_command(house: &House) {
     for (round, ends_with) in ["reconnect", "complete"].into_iter().enumerate() {
         house.command(&["call", "transfer", &id, "1455", "--consult"]);
         let asked = third
-            .incoming(round, SOON)
+            .incoming(round, DEADLINE)
             .expect("the colleague is called");
         hears(&call, MUSIC_HZ, "the caller on hold");
         asked.answer();
         hear_each_other([(&own, FIRST_HZ), (&asked, LAST_HZ)]);
         house.command(&["call", ends_with, &id]);
         if round == 0 {
-            asked.ended(SOON).expect("the colleague is let go");
+            asked.ended(DEADLINE).expect("the colleague is let go");
             hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
         } else {
-            own.ended(SOON).expect("the party that asked is let go");
+            own.ended(DEADLINE).expect("the party that asked is let go");
             hear_each_other([(&call, CALLER_HZ), (&asked, LAST_HZ)]);
             ends(&asked, &call);
         }

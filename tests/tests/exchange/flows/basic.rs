@@ -4,9 +4,10 @@ use std::net::IpAddr;
 
 use strowger_tests::phone::message::uri_of;
 use strowger_tests::phone::{Phase, Phone, Policy};
+use strowger_tests::poll::DEADLINE;
 
 use super::Flow;
-use super::house::{CALLER_HZ, FIRST_HZ, House, SOON, ends, hear_each_other, talk};
+use super::house::{CALLER_HZ, FIRST_HZ, House, ends, hear_each_other, talk};
 
 pub(super) fn flows() -> Vec<Flow> {
     vec![
@@ -27,7 +28,7 @@ fn wrong_password(house: &House) {
     let stranger = Phone::new(host, "1462", "a wrong secret", FIRST_HZ);
     let status = stranger.register(house.at(0), 600);
     assert!(matches!(status, Some(401 | 403)), "{status:?}");
-    let refused = caller.call(house.at(1), "1462").ended(SOON);
+    let refused = caller.call(house.at(1), "1462").ended(DEADLINE);
     assert_eq!(refused.and_then(|view| view.status), Some(480));
     let called = house.phone("1462", FIRST_HZ);
     let [call, other] = talk(&caller, &called, house.at(1));
@@ -57,7 +58,7 @@ fn contact_list(house: &House) {
     assert_eq!(ask(&[all, ("Expires", "600")]).0, Some(400));
     assert_eq!(ask(&[all, ("Expires", "0")]), (Some(200), Vec::new()));
     let caller = house.phone("1441", CALLER_HZ);
-    let refused = caller.call(house.at(1), "1440").ended(SOON);
+    let refused = caller.call(house.at(1), "1440").ended(DEADLINE);
     assert_eq!(refused.and_then(|view| view.status), Some(480));
 }
 
@@ -86,7 +87,7 @@ fn no_answer(house: &House) {
     let called = house.phone("1445", FIRST_HZ);
     for policy in [Policy::Refuse(480), Policy::Silent] {
         called.set_policy(policy);
-        let refused = caller.call(house.at(3), "1445").ended(SOON);
+        let refused = caller.call(house.at(3), "1445").ended(DEADLINE);
         let status = refused.and_then(|view| view.status);
         assert_eq!(status, Some(480), "{policy:?}");
     }
@@ -97,17 +98,17 @@ fn busy_and_given_up(house: &House) {
     let caller = house.phone("1465", CALLER_HZ);
     let called = house.phone("1466", FIRST_HZ);
     called.set_policy(Policy::Refuse(486));
-    let busy = caller.call(house.at(5), "1466").ended(SOON);
+    let busy = caller.call(house.at(5), "1466").ended(DEADLINE);
     assert_eq!(busy.and_then(|view| view.status), Some(486));
     called.set_policy(Policy::Ring);
     let call = caller.call(house.at(0), "1466");
-    let rings = called.incoming(1, SOON).expect("it rings there");
-    call.wait(SOON, |view| view.phase == Phase::Ringing)
+    let rings = called.incoming(1, DEADLINE).expect("it rings there");
+    call.wait(DEADLINE, |view| view.phase == Phase::Ringing)
         .expect("the caller hears it ring");
     call.hang_up();
-    let given_up = call.ended(SOON).expect("that call is over");
+    let given_up = call.ended(DEADLINE).expect("that call is over");
     assert_eq!(given_up.status, Some(487));
-    rings.ended(SOON).expect("the phone stops ringing");
+    rings.ended(DEADLINE).expect("the phone stops ringing");
 }
 
 /// §3.8, at the worst moment: the called party answers just as the caller gives up.
@@ -116,13 +117,13 @@ fn answer_crosses_cancel(house: &House) {
     let called = house.phone("1447", FIRST_HZ);
     called.set_policy(Policy::Cross);
     let call = caller.call(house.at(4), "1447");
-    call.wait(SOON, |view| view.phase == Phase::Ringing)
+    call.wait(DEADLINE, |view| view.phase == Phase::Ringing)
         .expect("the caller hears it ring");
-    let rings = called.incoming(0, SOON).expect("it rings there");
+    let rings = called.incoming(0, DEADLINE).expect("it rings there");
     call.hang_up();
-    let given_up = call.ended(SOON).expect("that call is over");
+    let given_up = call.ended(DEADLINE).expect("that call is over");
     assert_eq!(given_up.status, Some(487));
-    let told = rings.ended(SOON).expect("the called party is told");
+    let told = rings.ended(DEADLINE).expect("the called party is told");
     assert!(told.answered.is_some() && told.ended_by_peer, "{told:?}");
     let record = house.record("1446", "1447");
     assert_eq!(record["disposition"], "abandoned", "{record:#}");

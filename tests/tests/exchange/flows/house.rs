@@ -1,19 +1,16 @@
 //! The exchange that all flows share, and the phones inside and outside.
 
 use std::net::{IpAddr, SocketAddr};
-use std::time::Duration;
 
 use serde_json::Value;
 use strowger_tests::api::Events;
 use strowger_tests::cluster::Cluster;
-use strowger_tests::lamp::Lamp;
+use strowger_tests::phone::lamp::Lamp;
 use strowger_tests::phone::{Call, Login, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::site;
 use crate::apart::hears;
-
-pub(super) const SOON: Duration = Duration::from_secs(20);
 
 /// The tones of callers, of the parties they reach first, and of those they reach in the end.
 pub(super) const CALLER_HZ: u32 = 440;
@@ -81,7 +78,7 @@ impl House {
     /// The call that rings outside at this number, after so many others there.
     pub fn rings_outside(&self, number: &str, after: usize) -> Call {
         let uri = format!(" sip:{number}@");
-        eventually(SOON, &format!("{number} rings outside"), || {
+        eventually(DEADLINE, &format!("{number} rings outside"), || {
             let calls = self.town.calls().into_iter();
             let mut own = calls.filter(|call| call.peer_message().start.contains(&uri));
             own.nth(after)
@@ -105,7 +102,7 @@ impl House {
 
     /// The live call of a caller with this number.
     pub fn call_of(&self, from: &str) -> String {
-        eventually(SOON, &format!("{from} is in a call"), || {
+        eventually(DEADLINE, &format!("{from} is in a call"), || {
             let calls = self.cluster.api(1).list("/v1/calls")?;
             let own = calls.iter().find(|row| row["from"] == from)?;
             own["id"].as_str().map(str::to_owned)
@@ -119,7 +116,7 @@ impl House {
 
     /// Waits for an event of this type about a call.
     pub fn tells(&self, events: &mut Events, kind: &str, call: &str) {
-        eventually(SOON, &format!("{kind} of {call}"), || {
+        eventually(DEADLINE, &format!("{kind} of {call}"), || {
             // Other flows cause many events.
             loop {
                 let event = events.poll().ok()??;
@@ -133,7 +130,7 @@ impl House {
     /// Waits until the recording of the live call of a caller with this number is in this state.
     pub fn recording_is(&self, from: &str, state: &str) {
         let what = format!("the recording of the call from {from} is {state}");
-        eventually(SOON, &what, || {
+        eventually(DEADLINE, &what, || {
             let calls = self.cluster.api(1).list("/v1/calls")?;
             let is_so = |row: &Value| row["from"] == from && row["recording"] == state;
             calls.iter().any(is_so).then_some(())
@@ -147,7 +144,7 @@ impl House {
         let to = outside.unwrap_or(to);
         let path = format!("/v1/cdrs?limit=500&number={from}");
         let what = format!("the call from {from} to {to} has a record");
-        eventually(SOON, &what, || {
+        eventually(DEADLINE, &what, || {
             let records = self.cluster.api(1).list(&path)?.into_iter();
             let mut own = records.filter(|row| row["from"] == from && row["to"] == to);
             let first = own.next()?;
@@ -158,7 +155,7 @@ impl House {
 
     /// How long an agent has talked with customers, as soon as the first of these talks is over.
     pub fn talk_ms(&self, agent: &str) -> u64 {
-        eventually(SOON, &format!("{agent} has talked"), || {
+        eventually(DEADLINE, &format!("{agent} has talked"), || {
             let agents = self.cluster.api(1).list("/v1/agents")?;
             let own = agents.iter().find(|row| row["id"] == agent)?;
             own["talk_ms"].as_u64().filter(|talk_ms| *talk_ms > 0)
@@ -168,7 +165,7 @@ impl House {
     /// Checks that no call is left, that none has two records, and that no node had a panic.
     pub fn is_in_order(&self) {
         let api = self.cluster.api(1);
-        eventually(SOON, "no call is left", || {
+        eventually(DEADLINE, "no call is left", || {
             api.list("/v1/calls")?.is_empty().then_some(())
         });
         let records = api.cdrs().expect("a node answers");
@@ -194,9 +191,9 @@ pub(super) fn outsider(number: &str) -> Phone {
 pub(super) fn talk(from: &Phone, to: &Phone, server: SocketAddr) -> [Call; 2] {
     let before = to.calls().len();
     let call = from.call(server, to.user());
-    let other = to.incoming(before, SOON).expect("it rings there");
+    let other = to.incoming(before, DEADLINE).expect("it rings there");
     other.answer();
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     hear_each_other([(&call, from.tone_hz()), (&other, to.tone_hz())]);
     [call, other]
 }
@@ -214,7 +211,7 @@ pub(super) fn hear_each_other([one, two]: [(&Call, u32); 2]) {
 /// Hangs up at one end, and checks that the other one is told.
 pub(super) fn ends(call: &Call, other: &Call) {
     call.hang_up();
-    let told = other.ended(SOON).expect("the other side is told");
+    let told = other.ended(DEADLINE).expect("the other side is told");
     assert!(told.ended_by_peer, "{told:?}");
 }
 

@@ -14,11 +14,11 @@ use serde_json::Value;
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::{Cluster, MUSIC_HZ, node_number};
 use strowger_tests::phone::Phase;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::sipp::{Sipp, authentication};
 use strowger_tests::softphone::{Line, Softphone, Softphones};
 
-use super::house::{SOON, story};
+use super::house::story;
 
 /// The extensions of the phones, and that of SIPp.
 const BARESIP: &str = "1011";
@@ -58,7 +58,7 @@ impl Desk {
     /// Answers as soon as it rings.
     fn answer(&mut self) {
         let what = format!("{} rings", self.extension);
-        eventually(SOON, &what, || self.rings().then_some(()));
+        eventually(DEADLINE, &what, || self.rings().then_some(()));
         match &mut self.phone {
             Maker::Baresip(phone) => drop(phone.command("accept", "")),
             Maker::Other(phone) => phone.answer(),
@@ -91,7 +91,7 @@ impl Desk {
     /// Waits until it has no call any more.
     fn is_let_go(&mut self) {
         let what = format!("{} has no call any more", self.extension);
-        eventually(SOON, &what, || {
+        eventually(DEADLINE, &what, || {
             let is_free = match &mut self.phone {
                 Maker::Baresip(phone) => phone.command("listcalls", "").contains("calls (0)"),
                 Maker::Other(phone) => phone.phases().iter().all(|phase| *phase == Phase::Ended),
@@ -121,7 +121,7 @@ fn hear_each_other(one: &Desk, other: &Desk) {
     let heard = || (one.tenths_of(other.hz), other.tenths_of(one.hz));
     let before = heard();
     let what = format!("{} and {} hear each other", one.extension, other.extension);
-    eventually(SOON, &what, || {
+    eventually(DEADLINE, &what, || {
         let now = heard();
         (now.0 >= before.0 + 10 && now.1 >= before.1 + 10).then_some(())
     });
@@ -177,7 +177,7 @@ impl Exchange {
             tone_hz: 880,
             ..line
         });
-        eventually(SOON, "all three are registered", || {
+        eventually(DEADLINE, "all three are registered", || {
             let rows = self.cluster.any_api().list("/v1/registrations")?;
             (rows.len() == 3).then_some(())
         });
@@ -203,13 +203,13 @@ impl Exchange {
             desk.is_let_go();
         }
         let api = self.cluster.any_api();
-        eventually(SOON, "nothing is left over", || {
+        eventually(DEADLINE, "nothing is left over", || {
             let nodes = self.cluster.apis().into_iter();
             let ports = nodes.map(|api| api.metric("strowger_rtp_ports_in_use", &[]));
             let ports: f64 = ports.sum::<Option<f64>>()?;
             (ports < 0.5 && api.list("/v1/calls")?.is_empty()).then_some(())
         });
-        let mut new = eventually(SOON, "each call has a record", || {
+        let mut new = eventually(DEADLINE, "each call has a record", || {
             let mut records = api.cdrs()?;
             records.retain(|row| !self.seen.contains(&row["call"].to_string()));
             (records.len() >= stories.len()).then_some(records)
@@ -247,7 +247,7 @@ fn asks_first(exchange: &mut Exchange, caller: &mut Desk, called: &mut Desk, thi
     talk(caller, called);
     let before = caller.tenths_of(MUSIC_HZ);
     called.asking().hold();
-    eventually(SOON, "the caller hears music", || {
+    eventually(DEADLINE, "the caller hears music", || {
         (caller.tenths_of(MUSIC_HZ) >= before + 5).then_some(())
     });
     talk(called, third);
@@ -277,10 +277,10 @@ fn connects_too_early(
     let sipp = Sipp::new("transfer_ringing", place)
         .to(exchange.cluster.service(0), a)
         .rows([format!("{SIPP};{login};{a};{b}")])
-        .timeout(SOON)
+        .timeout(DEADLINE)
         .start();
     first.answer();
-    eventually(SOON, "it rings for the first phone", || {
+    eventually(DEADLINE, "it rings for the first phone", || {
         let calls = exchange.cluster.any_api().list("/v1/calls")?;
         calls
             .iter()
@@ -325,7 +325,7 @@ fn phones_of_three_makers_pass_calls_on() {
 /// One phone calls another, and nobody on the way hears a word. Returns the call.
 fn talk_in_secret(exchange: &Exchange, caller: &mut Desk, called: &mut Desk) -> Value {
     talk(caller, called);
-    let call = eventually(SOON, "this is the only call", || {
+    let call = eventually(DEADLINE, "this is the only call", || {
         let mut calls = exchange.cluster.any_api().list("/v1/calls")?;
         calls.pop().filter(|_| calls.is_empty())
     });

@@ -1,10 +1,10 @@
 //! A caller is told that the call is recorded, and does not want that.
 
 use strowger_tests::cluster::GREETING_HZ;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::Flow;
-use super::house::{CALLER_HZ, FIRST_HZ, House, SOON, ends, hear_each_other, outsider};
+use super::house::{CALLER_HZ, FIRST_HZ, House, ends, hear_each_other, outsider};
 
 pub(super) fn flows() -> Vec<Flow> {
     vec![Flow::new("a caller refuses the recording", refuses)]
@@ -13,10 +13,10 @@ pub(super) fn flows() -> Vec<Flow> {
 fn refuses(house: &House) {
     let (caller, called) = (outsider("5552011"), house.phone("1523", FIRST_HZ));
     let call = caller.call(house.at(0), "4192");
-    let other = called.incoming(0, SOON).expect("it rings there");
+    let other = called.incoming(0, DEADLINE).expect("it rings there");
     call.audio().watch_for(GREETING_HZ);
     other.answer();
-    eventually(SOON, "the caller is told", || call.audio().watched_at());
+    eventually(DEADLINE, "the caller is told", || call.audio().watched_at());
     hear_each_other([(&call, CALLER_HZ), (&other, FIRST_HZ)]);
     house.recording_is("5552011", "on");
     call.audio().dial("9");

@@ -2,9 +2,10 @@
 
 use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::phone::{Call, Phase, Policy};
+use strowger_tests::poll::DEADLINE;
 
 use super::Flow;
-use super::house::{CALLER_HZ, FIRST_HZ, House, SOON, ends, hear_each_other, outsider, talk};
+use super::house::{CALLER_HZ, FIRST_HZ, House, ends, hear_each_other, outsider, talk};
 use crate::apart::{answers, hears};
 
 pub(super) fn flows() -> Vec<Flow> {
@@ -19,7 +20,7 @@ pub(super) fn flows() -> Vec<Flow> {
 
 /// Waits for the outcome that the exchange reports on a transfer, after so many earlier reports.
 fn outcome(own: &Call, before: usize) -> u16 {
-    let told = own.wait(SOON, |view| {
+    let told = own.wait(DEADLINE, |view| {
         let mut new = view.reports.values().skip(before);
         new.any(|status| *status >= 200)
     });
@@ -77,7 +78,7 @@ fn back_from_dead_phone(house: &House) {
     assert_eq!(own.refer("1406"), Some(202));
     own.hang_up();
     hears(&call, MUSIC_HZ, "the caller");
-    let back = called.incoming(1, SOON);
+    let back = called.incoming(1, DEADLINE);
     let back = back.expect("the phone rings that passed the caller on");
     let invite = back.peer_message();
     let shown = invite.header("From").unwrap_or_default();
@@ -94,16 +95,20 @@ fn back_to_the_queue(house: &House) {
     let agent = house.phone("1448", FIRST_HZ);
     let customer = outsider("5551448");
     let call = customer.call(house.at(1), "4190");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    let own = agent.incoming(0, SOON).expect("the customer is offered");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    let own = agent
+        .incoming(0, DEADLINE)
+        .expect("the customer is offered");
     own.answer();
     hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
     assert_eq!(own.refer("1459"), Some(202));
     own.hang_up();
-    let back = agent.incoming(1, SOON).expect("the agent's phone rings");
+    let back = agent
+        .incoming(1, DEADLINE)
+        .expect("the agent's phone rings");
     back.hang_up();
     let offer = agent
-        .incoming(2, SOON)
+        .incoming(2, DEADLINE)
         .expect("the queue offers the customer");
     offer.answer();
     hear_each_other([(&call, CALLER_HZ), (&offer, FIRST_HZ)]);
@@ -117,11 +122,13 @@ fn back_from_party_asked(house: &House) {
     assert_eq!(own.hold(), Some(200));
     let consult = called.call(house.at(3), "1409");
     consult
-        .wait(SOON, |view| view.phase == Phase::Ringing)
+        .wait(DEADLINE, |view| view.phase == Phase::Ringing)
         .expect("it rings");
     assert_eq!(own.refer_to(&consult), Some(202));
-    consult.ended(SOON).expect("the other call is over");
-    let rings = third.incoming(0, SOON).expect("it rings on for the caller");
+    consult.ended(DEADLINE).expect("the other call is over");
+    let rings = third
+        .incoming(0, DEADLINE)
+        .expect("it rings on for the caller");
     rings.hang_up();
     assert_eq!(outcome(&own, 0), 486);
     assert_eq!(own.resume(), Some(200));
@@ -134,12 +141,12 @@ fn given_up_while_it_rings(house: &House) {
     let [caller, called, third] = house.three(["1410", "1411", "1412"]);
     let [call, own] = talk(&caller, &called, house.at(5));
     assert_eq!(own.refer("1412"), Some(202));
-    let rings = third.incoming(0, SOON).expect("it rings there");
+    let rings = third.incoming(0, DEADLINE).expect("it rings there");
     assert_eq!((call.hold(), call.resume()), (Some(200), Some(200)));
     call.audio().forget();
     hears(&call, MUSIC_HZ, "the caller after a hold");
     ends(&call, &rings);
-    own.ended(SOON).expect("the phone is let go that asked");
+    own.ended(DEADLINE).expect("the phone is let go that asked");
     let record = house.record("1410", "1411");
     assert_eq!(record["transfers"][0]["status"], 487, "{record:#}");
     assert_eq!(record["disposition"], "answered", "{record:#}");

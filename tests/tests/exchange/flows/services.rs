@@ -1,12 +1,12 @@
 //! Services of RFC 5359 besides transfers.
 
 use strowger_tests::cluster::MUSIC_HZ;
-use strowger_tests::lamp::Light;
+use strowger_tests::phone::lamp::Light;
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::Flow;
-use super::house::{CALLER_HZ, FIRST_HZ, House, LAST_HZ, SOON, ends, hear_each_other, story, talk};
+use super::house::{CALLER_HZ, FIRST_HZ, House, LAST_HZ, ends, hear_each_other, story, talk};
 use crate::apart::hears;
 
 pub(super) fn flows() -> Vec<Flow> {
@@ -67,10 +67,12 @@ fn call_waiting(house: &House) {
     let [caller, called, other] = house.three(["1426", "1427", "1428"]);
     let [call, own] = talk(&caller, &called, house.at(2));
     let second = other.call(house.at(3), "1427");
-    let rings = called.incoming(1, SOON).expect("it rings beside the talk");
+    let rings = called
+        .incoming(1, DEADLINE)
+        .expect("it rings beside the talk");
     assert_eq!(own.hold(), Some(200));
     rings.answer();
-    assert!(second.answered(SOON), "{:?}", second.view());
+    assert!(second.answered(DEADLINE), "{:?}", second.view());
     hear_each_other([(&second, LAST_HZ), (&rings, FIRST_HZ)]);
     hears(&call, MUSIC_HZ, "the first caller on hold");
     ends(&second, &rings);
@@ -82,10 +84,10 @@ fn call_waiting(house: &House) {
 /// A call to this number is taken up by another phone, which is told why it came.
 fn goes_on_to(caller: &Phone, (to, reason): (&Phone, &str), house: &House, dialled: &str) {
     let call = caller.call(house.at(3), dialled);
-    let taken = to.incoming(0, SOON);
+    let taken = to.incoming(0, DEADLINE);
     let taken = taken.unwrap_or_else(|| panic!("{reason}: {:?}", call.view()));
     taken.answer();
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     hear_each_other([(&call, CALLER_HZ), (&taken, LAST_HZ)]);
     let invite = taken.peer_message();
     let told = invite.header("Diversion").unwrap_or_default();
@@ -108,8 +110,8 @@ fn forwarded_by_the_exchange(house: &House) {
     goes_on_to(&caller, (&busy, "user-busy"), house, "1431");
     called.set_policy(Policy::Ring);
     goes_on_to(&caller, (&late, "no-answer"), house, "1431");
-    let rang = called.incoming(1, SOON).expect("it rang here first");
-    rang.ended(SOON).expect("for two seconds");
+    let rang = called.incoming(1, DEADLINE).expect("it rang here first");
+    rang.ended(DEADLINE).expect("for two seconds");
     // At the server where it registered: elsewhere this would only be a check of that server.
     assert_eq!(called.register(house.at(1431), 0), Some(200));
     goes_on_to(&caller, (&gone, "unavailable"), house, "1431");
@@ -129,7 +131,7 @@ fn all_forwarded(house: &House) {
     goes_on_to(&caller, (&third, "unconditional"), house, "1468");
     house.command(&["extension", "forward", "1468", "--none"]);
     house.command(&["extension", "dnd", "1468", "on"]);
-    let refused = caller.call(house.at(0), "1468").ended(SOON);
+    let refused = caller.call(house.at(0), "1468").ended(DEADLINE);
     assert_eq!(refused.and_then(|view| view.status), Some(486));
     assert!(called.calls().is_empty(), "it rang all the same");
 }
@@ -138,11 +140,11 @@ fn all_forwarded(house: &House) {
 fn found_in_turn(house: &House) {
     let [caller, first, second] = house.three(["1472", "1470", "1471"]);
     let call = caller.call(house.at(1), "601");
-    let rang = first.incoming(0, SOON).expect("the first one rings");
-    rang.ended(SOON).expect("for two seconds");
-    let taken = second.incoming(0, SOON).expect("then the second one");
+    let rang = first.incoming(0, DEADLINE).expect("the first one rings");
+    rang.ended(DEADLINE).expect("for two seconds");
+    let taken = second.incoming(0, DEADLINE).expect("then the second one");
     taken.answer();
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     hear_each_other([(&call, CALLER_HZ), (&taken, LAST_HZ)]);
     ends(&call, &taken);
 }
@@ -151,15 +153,17 @@ fn found_in_turn(house: &House) {
 fn picked_up(house: &House) {
     let [caller, called, colleague] = house.three(["1473", "1474", "1475"]);
     let call = caller.call(house.at(2), "1474");
-    let rings = called.incoming(0, SOON).expect("it rings there");
+    let rings = called.incoming(0, DEADLINE).expect("it rings there");
     // It is refused until the call has rung for a second.
-    let taken = eventually(SOON, "the call is picked up", || {
+    let taken = eventually(DEADLINE, "the call is picked up", || {
         let taken = colleague.call(house.at(3), "*81474");
-        taken.answered(SOON).then_some(taken)
+        taken.answered(DEADLINE).then_some(taken)
     });
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     hear_each_other([(&call, CALLER_HZ), (&taken, LAST_HZ)]);
-    rings.ended(SOON).expect("the first phone stops ringing");
+    rings
+        .ended(DEADLINE)
+        .expect("the first phone stops ringing");
     ends(&taken, &call);
 }
 
@@ -169,14 +173,14 @@ fn called_again(house: &House) {
     let [caller, called, other] = house.three(["1476", "1477", "1478"]);
     let [call, own] = talk(&other, &called, house.at(4));
     called.set_policy(Policy::Refuse(486));
-    let busy = caller.call(house.at(5), "1477").ended(SOON);
+    let busy = caller.call(house.at(5), "1477").ended(DEADLINE);
     assert_eq!(busy.and_then(|view| view.status), Some(486));
     let mut lamp = house.lamp("1476");
     assert_eq!(lamp.subscribe("1477", "dialog", 600).status(), Some(200));
-    lamp.shows(Light::Talks, SOON)
+    lamp.shows(Light::Talks, DEADLINE)
         .expect("it is told of the talk");
     ends(&call, &own);
-    lamp.shows(Light::Free, SOON).expect("and of its end");
+    lamp.shows(Light::Free, DEADLINE).expect("and of its end");
     assert_eq!(lamp.renew(0).status(), Some(200));
     called.set_policy(Policy::Ring);
     let [call, own] = talk(&caller, &called, house.at(5));
@@ -188,9 +192,9 @@ fn begun_by_program(house: &House) {
     let caller = house.phone("1479", CALLER_HZ);
     let called = house.phone("1480", FIRST_HZ);
     house.command(&["call", "dial", "1479", "1480"]);
-    let own = caller.incoming(0, SOON).expect("the phone rings first");
+    let own = caller.incoming(0, DEADLINE).expect("the phone rings first");
     own.answer();
-    let rings = called.incoming(0, SOON).expect("then the other side");
+    let rings = called.incoming(0, DEADLINE).expect("then the other side");
     rings.answer();
     hear_each_other([(&own, CALLER_HZ), (&rings, FIRST_HZ)]);
     ends(&rings, &own);
@@ -200,13 +204,15 @@ fn begun_by_program(house: &House) {
 fn outgoing_screening(house: &House) {
     let barred = house.phone("1460", CALLER_HZ);
     let colleague = house.phone("1439", FIRST_HZ);
-    let refused = barred.call(house.at(4), "95552002").ended(SOON);
+    let refused = barred.call(house.at(4), "95552002").ended(DEADLINE);
     let refused = refused.expect("it is refused");
     assert_eq!(refused.status, Some(403), "{refused:?}");
     let [call, other] = talk(&barred, &colleague, house.at(5));
     assert_eq!(call.refer("95552002"), Some(202));
-    call.wait(SOON, |view| view.reports.values().next_back() == Some(&403))
-        .expect("the phone is told that it may not");
+    call.wait(DEADLINE, |view| {
+        view.reports.values().next_back() == Some(&403)
+    })
+    .expect("the phone is told that it may not");
     hear_each_other([(&call, CALLER_HZ), (&other, FIRST_HZ)]);
     ends(&other, &call);
 }

@@ -4,11 +4,11 @@ use std::time::{Duration, Instant};
 
 use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::Flow;
 use super::house::{
-    CALLER_HZ, FIRST_HZ, House, LAST_HZ, SOON, ends, hear_each_other, outsider, story, talk,
+    CALLER_HZ, FIRST_HZ, House, LAST_HZ, ends, hear_each_other, outsider, story, talk,
 };
 use crate::apart::{answers, hears};
 use crate::mixes::{all_hear, hears_only, never_heard};
@@ -36,7 +36,9 @@ fn by_code(house: &House) {
     let [call, own] = talk(&caller, &called, house.at(0));
     own.audio().dial("*2");
     own.audio().dial("1502#");
-    let asked = third.incoming(0, SOON).expect("the colleague is called");
+    let asked = third
+        .incoming(0, DEADLINE)
+        .expect("the colleague is called");
     asked.answer();
     hear_each_other([(&own, FIRST_HZ), (&asked, LAST_HZ)]);
     own.audio().dial("*3");
@@ -70,14 +72,16 @@ fn by_command(house: &House) {
     let [call, own] = talk(&caller, &called, house.at(1));
     let id = house.call_of("1503");
     house.command(&["call", "transfer", &id, "1505", "--consult"]);
-    let asked = third.incoming(0, SOON).expect("the colleague is called");
+    let asked = third
+        .incoming(0, DEADLINE)
+        .expect("the colleague is called");
     asked.answer();
     hear_each_other([(&own, FIRST_HZ), (&asked, LAST_HZ)]);
     house.command(&["call", "join", &id]);
     let three = [(&call, CALLER_HZ), (&own, FIRST_HZ), (&asked, LAST_HZ)];
     all_hear(&three);
     house.command(&["call", "join", &id, "1506"]);
-    let added = fourth.incoming(0, SOON).expect("another one is called");
+    let added = fourth.incoming(0, DEADLINE).expect("another one is called");
     added.answer();
     all_hear(&[&three[..], &[(&added, MORE_HZ)]].concat());
     call.hang_up();
@@ -95,7 +99,7 @@ fn by_button(house: &House) {
     let [second, other] = talk(&own, &third, house.at(3));
     assert_eq!(second.hold(), Some(200));
     let leads = own.call(house.at(1), "7802");
-    assert!(leads.answered(SOON), "{:?}", leads.view());
+    assert!(leads.answered(DEADLINE), "{:?}", leads.view());
     let contact = leads.peer_message();
     let contact = contact.header("Contact").unwrap_or_default();
     assert!(contact.starts_with("<sip:7802@"), "{contact}");
@@ -115,7 +119,7 @@ fn in_a_room(house: &House) {
     let outside = outsider("5552009");
     let enters = |phone: &Phone, place: usize| {
         let call = phone.call(house.at(place), "7800");
-        assert!(call.answered(SOON), "{:?}", call.view());
+        assert!(call.answered(DEADLINE), "{:?}", call.view());
         call
     };
     let first = enters(&one, 0);
@@ -143,7 +147,7 @@ fn behind_a_pin(house: &House) {
     let [one, two, stranger] = house.three(["1510", "1511", "1512"]);
     let comes = |phone: &Phone, place: usize, wrong: &[&str]| {
         let call = phone.call(house.at(place), "7801");
-        assert!(call.answered(SOON), "{:?}", call.view());
+        assert!(call.answered(DEADLINE), "{:?}", call.view());
         let (id, mut events) = (house.call_of(phone.user()), house.events());
         for keys in wrong {
             call.audio().dial(keys);
@@ -159,7 +163,7 @@ fn behind_a_pin(house: &House) {
     second.audio().dial("2468#");
     hear_each_other([(&first, CALLER_HZ), (&second, FIRST_HZ)]);
     let turned_away = comes(&stranger, 5, &["1111", "2222", "3333"]);
-    let told = turned_away.ended(SOON).expect("after three wrong ones");
+    let told = turned_away.ended(DEADLINE).expect("after three wrong ones");
     assert!(told.ended_by_peer, "{told:?}");
     hear_each_other([(&first, CALLER_HZ), (&second, FIRST_HZ)]);
     second.hang_up();
@@ -172,7 +176,9 @@ fn listens(house: &House) {
     let [call, own] = talk(&caller, &called, house.at(2));
     let id = house.call_of("1513");
     house.command(&["call", "listen", &id, "--at", "1515"]);
-    let ear = supervisor.incoming(0, SOON).expect("that phone is called");
+    let ear = supervisor
+        .incoming(0, DEADLINE)
+        .expect("that phone is called");
     hears_only(&ear, &[CALLER_HZ, FIRST_HZ], &[LAST_HZ]);
     hears_only(&call, &[FIRST_HZ], &[CALLER_HZ, LAST_HZ]);
     hears_only(&own, &[CALLER_HZ], &[FIRST_HZ, LAST_HZ]);
@@ -184,7 +190,7 @@ fn listens(house: &House) {
     house.command(&["call", "barge", &id, "--at", "1515"]);
     all_hear(&[(&call, CALLER_HZ), (&own, FIRST_HZ), (&ear, LAST_HZ)]);
     house.command(&["call", "listen", &id, "--at", "1515", "--take-over"]);
-    own.ended(SOON).expect("the called phone is let go");
+    own.ended(DEADLINE).expect("the called phone is let go");
     hear_each_other([(&call, CALLER_HZ), (&ear, LAST_HZ)]);
     ends(&call, &ear);
 }
@@ -196,8 +202,8 @@ pub(super) fn supervisor_hears_agent_soon(house: &House) {
     answers(&agent);
     answers(&supervisor);
     let call = customer.call(house.at(0), "4191");
-    assert!(call.answered(SOON), "{:?}", call.view());
-    let own = agent.incoming(0, SOON).expect("the caller is offered");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    let own = agent.incoming(0, DEADLINE).expect("the caller is offered");
     hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
     let id = house.call_of("1521");
     // Now one packet shows that the agent is heard.
@@ -205,15 +211,15 @@ pub(super) fn supervisor_hears_agent_soon(house: &House) {
     let is_soon = (0..TRIES).any(|tries| {
         let asked = Instant::now();
         house.command(&["call", "listen", &id, "--at", "1522"]);
-        let ear = supervisor.incoming(tries, SOON);
+        let ear = supervisor.incoming(tries, DEADLINE);
         let ear = ear.expect("that phone is called");
         ear.audio().watch_for(FIRST_HZ);
-        let heard = eventually(SOON, "the agent is heard", || ear.audio().watched_at());
+        let heard = eventually(DEADLINE, "the agent is heard", || ear.audio().watched_at());
         let after = heard - asked;
         println!("a supervisor hears the agent after {after:?}");
         ear.hang_up();
         let since = format!("{id} at 1522 since ");
-        eventually(SOON, "the audit trail has the end", || {
+        eventually(DEADLINE, "the audit trail has the end", || {
             let ended = house.audit().into_iter().filter(|[what, on]| {
                 let is_own = on.starts_with(&since) && on.ends_with(", with 1521 and coached");
                 what == "call listen ended" && is_own

@@ -10,10 +10,11 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::phone::{Call, Phase, Phone, View};
+use strowger_tests::poll::DEADLINE;
 
 use super::Flow;
 use super::house::{
-    CALLER_HZ, FIRST_HZ, House, LAST_HZ, SOON, ends, hear_each_other, outsider, story, talk,
+    CALLER_HZ, FIRST_HZ, House, LAST_HZ, ends, hear_each_other, outsider, story, talk,
 };
 use super::site::{AGENT, CASES, COLLEAGUE, GROUP, NEIGHBOUR, OTHER_QUEUE, PLACE, QUEUE};
 use crate::apart::{answers, hears};
@@ -153,8 +154,8 @@ impl Case {
         answers(&phones.agent);
         let customer = outsider(&self.own(CUSTOMER));
         let call = customer.call(house.at(self.number), &self.own(QUEUE));
-        assert!(call.answered(SOON), "{:?}", call.view());
-        let own = phones.agent.incoming(before, SOON);
+        assert!(call.answered(DEADLINE), "{:?}", call.view());
+        let own = phones.agent.incoming(before, DEADLINE);
         let own = own.expect("the customer is offered to the agent");
         let invite = own.peer_message();
         let asks = invite.header("Call-Info").unwrap_or_default();
@@ -164,10 +165,12 @@ impl Case {
         let (agreed_at, third) = self.pass_on(house, &phones, [&call, &own], parked);
         hear_each_other([(&call, CALLER_HZ), (&third, LAST_HZ)]);
         if self.customer_ends {
-            own.wait(SOON, |view| view.reports.values().next_back() == Some(&200))
-                .expect("the agent's phone is told that it went well");
+            own.wait(DEADLINE, |view| {
+                view.reports.values().next_back() == Some(&200)
+            })
+            .expect("the agent's phone is told that it went well");
         }
-        let left = own.ended(SOON).expect("the agent's phone is let go");
+        let left = own.ended(DEADLINE).expect("the agent's phone is let go");
         if self.customer_ends {
             ends(&call, &third);
         } else {
@@ -189,13 +192,13 @@ impl Case {
     /// The call that rings where the customer goes, after so many others there.
     fn rings(self, house: &House, phones: &Phones, after: usize) -> Call {
         if let Some(neighbour) = &phones.neighbour {
-            let rings = neighbour.incoming(after, SOON);
+            let rings = neighbour.incoming(after, DEADLINE);
             rings.expect("the whole group rings");
         }
         match self.to {
             To::Outside => house.rings_outside(&self.own(OUTSIDE), after),
             To::Colleague | To::Queue | To::Place => {
-                let rings = phones.colleague.incoming(after, SOON);
+                let rings = phones.colleague.incoming(after, DEADLINE);
                 rings.unwrap_or_else(|| {
                     let calls = phones.agent.calls();
                     let views: Vec<View> = calls.iter().map(Call::view).collect();
@@ -238,7 +241,7 @@ impl Case {
             }
             hears(call, MUSIC_HZ, "the customer who is parked");
             let third = phones.colleague.call(house.at(self.number + 2), &to);
-            assert!(third.answered(SOON), "{:?}", third.view());
+            assert!(third.answered(DEADLINE), "{:?}", third.view());
             return (at, third);
         }
         assert_eq!(own.hold(), Some(200));
@@ -250,27 +253,33 @@ impl Case {
         let (at, third) = if self.how == How::Rings {
             let first = self.rings(house, phones, 0);
             consult
-                .wait(SOON, |view| view.phase != Phase::Calling)
+                .wait(DEADLINE, |view| view.phase != Phase::Calling)
                 .expect("the agent hears it ring");
             let at = agreed(own.refer_to(&consult));
             if self.to != To::Queue && house.is_one_node(self.number, place) {
-                consult.ended(SOON).expect("the agent's other call is over");
+                consult
+                    .ended(DEADLINE)
+                    .expect("the agent's other call is over");
                 assert_eq!(first.view().phase, Phase::Ringing, "it rings on");
                 first.answer();
                 (at, first)
             } else {
-                first.ended(SOON).expect("it rings for the agent no more");
+                first
+                    .ended(DEADLINE)
+                    .expect("it rings for the agent no more");
                 (at, answered(1))
             }
         } else {
             let third = parked.unwrap_or_else(|| answered(0));
-            assert!(consult.answered(SOON), "{:?}", consult.view());
+            assert!(consult.answered(DEADLINE), "{:?}", consult.view());
             hear_each_other([(&consult, FIRST_HZ), (&third, LAST_HZ)]);
             (agreed(own.refer_to(&consult)), third)
         };
-        consult.ended(SOON).expect("the agent's other call is over");
+        consult
+            .ended(DEADLINE)
+            .expect("the agent's other call is over");
         for rang in phones.neighbour.iter().flat_map(Phone::calls) {
-            rang.ended(SOON).expect("the group stops ringing");
+            rang.ended(DEADLINE).expect("the group stops ringing");
         }
         (at, third)
     }

@@ -6,10 +6,10 @@ use serde_json::json;
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
-use super::{PASSWORD, SOON, Visitor, cli, secret_of, sso};
+use super::{PASSWORD, Visitor, cli, secret_of, sso};
 
 const FRAME: &str = "/agent/embed?";
 const ADD_USER: &str = "user add ann --role agent --agent a1";
@@ -31,7 +31,7 @@ fn open(cluster: &Cluster, chromium: &Path) -> [Browser; 3] {
         ""
     );
     let mut popup = host.target("/login/popup");
-    popup.shows(SOON, "Forgot your password?");
+    popup.shows(DEADLINE, "Forgot your password?");
     [host, frame, popup]
 }
 
@@ -41,7 +41,9 @@ fn click(page: &mut Browser, selector: &str) {
         "{{ const found = {}; setTimeout(() => found?.click()); !!found }}",
         browser::element(selector)
     );
-    eventually(SOON, selector, || (page.run(&script) == true).then_some(()));
+    eventually(DEADLINE, selector, || {
+        (page.run(&script) == true).then_some(())
+    });
 }
 
 #[test]
@@ -64,59 +66,59 @@ fn example_page_dials_and_gets_call_events() {
     popup.fill("#password", PASSWORD);
     click(&mut popup, "#login button");
     click(&mut frame, "#phone-on");
-    frame.shows_in(SOON, "#phone-state", "ready");
+    frame.shows_in(DEADLINE, "#phone-state", "ready");
     host.click("a");
-    host.shows(SOON, "Sign in to make calls.");
+    host.shows(DEADLINE, "Sign in to make calls.");
     click(&mut frame, "#do-sign_in");
-    frame.shows_in(SOON, "#state", "Ready");
+    frame.shows_in(DEADLINE, "#state", "Ready");
 
     host.click("a");
-    let outbound = phone.incoming(0, SOON).expect("click-to-dial");
+    let outbound = phone.incoming(0, DEADLINE).expect("click-to-dial");
     outbound.answer();
-    eventually(SOON, "the softphone receives audio", || {
+    eventually(DEADLINE, "the softphone receives audio", || {
         (frame.run("document.getElementById('heard').value > 0.02") == true).then_some(())
     });
-    frame.shows_in(SOON, "#state", "On call");
+    frame.shows_in(DEADLINE, "#state", "On call");
     host.click("a");
-    host.shows(SOON, "Finish the current call first.");
+    host.shows(DEADLINE, "Finish the current call first.");
     outbound.hang_up();
-    host.shows(SOON, "outbound, 1004, answered, ticket 4711");
+    host.shows(DEADLINE, "outbound, 1004, answered, ticket 4711");
 
     let queued = phone.call(cluster.service(0), "4008");
-    host.shows(SOON, "1004, queue main");
-    frame.shows_in(SOON, "#phone-state", "ringing");
+    host.shows(DEADLINE, "1004, queue main");
+    frame.shows_in(DEADLINE, "#phone-state", "ringing");
     click(&mut frame, "#do-answer");
-    frame.shows_in(SOON, "#state", "On call");
+    frame.shows_in(DEADLINE, "#state", "On call");
     host.assert_accessible("embedded");
     queued.hang_up();
-    host.shows(SOON, "inbound, 1004, answered");
+    host.shows(DEADLINE, "inbound, 1004, answered");
     click(&mut frame, "#do-done");
 
     let _direct = phone.call(cluster.service(0), "1001");
-    host.shows(SOON, "1004, direct call");
+    host.shows(DEADLINE, "1004, direct call");
     click(&mut frame, "#do-decline");
-    host.shows(SOON, "inbound, 1004, not answered");
+    host.shows(DEADLINE, "inbound, 1004, not answered");
 
     busy_callee(&phone, &mut host, &mut frame);
     short_call(&phone, &mut host, &mut frame);
     other_windows_are_ignored(&mut host, &mut frame);
     cli(&cluster, "user disable ann");
-    frame.shows(SOON, "separate window");
+    frame.shows(DEADLINE, "separate window");
     other_origins_are_refused(&mut host);
 }
 
 /// Clicks the link, and returns the call that rings the phone.
 fn dial(phone: &Phone, host: &mut Browser, frame: &mut Browser) -> Call {
-    frame.shows_in(SOON, "#state", "Ready");
+    frame.shows_in(DEADLINE, "#state", "Ready");
     let known = phone.calls().len();
     host.click("a");
-    phone.incoming(known, SOON).expect("click-to-dial")
+    phone.incoming(known, DEADLINE).expect("click-to-dial")
 }
 
 fn busy_callee(phone: &Phone, host: &mut Browser, frame: &mut Browser) {
     dial(phone, host, frame).refuse(486);
-    frame.shows_in(SOON, "#state", "Not connected");
-    host.shows(SOON, "outbound, 1004, not answered");
+    frame.shows_in(DEADLINE, "#state", "Not connected");
+    host.shows(DEADLINE, "outbound, 1004, not answered");
 }
 
 /// The frame never reads a desk in which the call is connected.
@@ -130,13 +132,13 @@ fn short_call(phone: &Phone, host: &mut Browser, frame: &mut Browser) {
         } }; true }",
     );
     let call = dial(phone, host, frame);
-    frame.shows_in(SOON, "#state", "Calling");
+    frame.shows_in(DEADLINE, "#state", "Calling");
     call.answer();
-    eventually(SOON, "the call is connected", || {
+    eventually(DEADLINE, "the call is connected", || {
         (frame.run("'wasConnected' in window") == true).then_some(())
     });
     call.hang_up();
-    host.shows(SOON, "outbound, 1004, answered");
+    host.shows(DEADLINE, "outbound, 1004, answered");
 }
 
 /// Each window posts itself a message that only the other may send. A later message shows that it was delivered.
@@ -152,13 +154,13 @@ fn other_windows_are_ignored(host: &mut Browser, frame: &mut Browser) {
     assert!(!frame.text().contains("not a valid phone number"));
     host.run("document.querySelector('a').href = 'tel:*12'");
     host.click("a");
-    frame.shows(SOON, "not a valid phone number");
+    frame.shows(DEADLINE, "not a valid phone number");
 }
 
 fn other_origins_are_refused(host: &mut Browser) {
     host.open("http://other.localhost:8099/");
     let mut frame = host.target("%2Fother.localhost");
-    frame.shows(SOON, "embed_origins");
+    frame.shows(DEADLINE, "embed_origins");
     let policy = frame.run("fetch('?origin=http://localhost:8099').then(({ headers }) => headers.get('content-security-policy'))");
     assert!(
         policy
@@ -186,7 +188,7 @@ fn single_sign_on_reaches_the_frame() {
     popup.fill("[name=password]", "x");
     popup.press("Enter");
     click(&mut popup, "form:has([value=consent]) button");
-    frame.shows_in(SOON, "#state", "Signed out");
+    frame.shows_in(DEADLINE, "#state", "Signed out");
     // Waiting closes its stdin.
     provider.wait().expect("the provider exits");
 }

@@ -4,16 +4,16 @@ use std::process::Command;
 
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::{PASSWORD, SOON, cli, stdout};
+use super::{PASSWORD, cli, stdout};
 
 fn submit(page: &mut Browser, fields: &[(&str, &str)], result: &str) {
     for (selector, text) in fields {
         page.fill(selector, text);
     }
     page.press("Enter");
-    page.shows(SOON, result);
+    page.shows(DEADLINE, result);
 }
 
 #[test]
@@ -23,7 +23,7 @@ fn a_user_accepts_an_invitation_enables_totp_and_logs_in() {
     let cluster = Cluster::single("basic.toml");
     let page = &mut Browser::start(&program, (1_366, 768));
     page.open(&cli(&cluster, "user add sue --role supervisor"));
-    page.shows(SOON, "New password");
+    page.shows(DEADLINE, "New password");
     page.assert_accessible("invitation");
     submit(
         page,
@@ -33,7 +33,7 @@ fn a_user_accepts_an_invitation_enables_totp_and_logs_in() {
     assert_eq!(page.run("document.cookie"), "");
 
     page.click("#totp-begin button");
-    page.shows(SOON, "Scan the QR code");
+    page.shows(DEADLINE, "Scan the QR code");
     page.assert_accessible("account");
     let secret = page.run("document.querySelector('#secret').textContent");
     let code = |time| {
@@ -51,10 +51,10 @@ fn a_user_accepts_an_invitation_enables_totp_and_logs_in() {
         "login is on",
     );
     page.click("#logout button");
-    page.shows(SOON, "Forgot your password?");
+    page.shows(DEADLINE, "Forgot your password?");
 
     page.click("#language");
-    page.shows(SOON, "用户名");
+    page.shows(DEADLINE, "用户名");
     submit(
         page,
         &[("#user", "sue"), ("#password", "wrong")],
@@ -74,17 +74,17 @@ fn disabling_a_user_ends_the_session_and_the_softphone_registration() {
     let cluster = Cluster::single("customers.toml");
     let page = &mut Browser::start(&program, (1_366, 768));
     page.open(&cli(&cluster, "user add ann --role agent --agent a1"));
-    page.shows(SOON, "New password");
+    page.shows(DEADLINE, "New password");
     let passwords = [("#new-password", PASSWORD), ("#repeat-password", PASSWORD)];
     submit(page, &passwords, "Signed out");
     page.click("#phone-on");
     let registrations = || cluster.any_api().list("/v1/registrations");
-    eventually(SOON, "the softphone registers", || {
+    eventually(DEADLINE, "the softphone registers", || {
         registrations().filter(|rows| rows.len() == 1)
     });
 
     cli(&cluster, "user disable ann");
     assert_eq!(registrations(), Some(Vec::new()));
-    page.shows(SOON, "Forgot your password?");
+    page.shows(DEADLINE, "Forgot your password?");
     assert_eq!(registrations(), Some(Vec::new()));
 }

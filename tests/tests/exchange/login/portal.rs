@@ -3,9 +3,9 @@
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::{PASSWORD, SOON, cli};
+use super::{PASSWORD, cli};
 
 fn submit(page: &mut Browser, selector: &str, text: &str) {
     page.fill(selector, text);
@@ -15,7 +15,7 @@ fn submit(page: &mut Browser, selector: &str, text: &str) {
 /// Waits until extension 1005 has this value at a JSON pointer.
 fn await_setting(cluster: &Cluster, pointer: &str, wanted: impl Into<serde_json::Value>) {
     let wanted = wanted.into();
-    eventually(SOON, pointer, || {
+    eventually(DEADLINE, pointer, || {
         let all = cluster.any_api().list("/v1/extensions")?;
         (all.first()?.pointer(pointer)? == &wanted).then_some(())
     });
@@ -35,10 +35,10 @@ fn a_portal_user_works_in_a_browser_until_disabled() {
     let message = ben.call(cluster.service(1), "1005");
     let page = &mut Browser::start(&program, (1_366, 768));
     page.open(&cli(&cluster, "user add anna --extension 1005"));
-    page.shows(SOON, "New password");
+    page.shows(DEADLINE, "New password");
     page.fill("#new-password", PASSWORD);
     submit(page, "#repeat-password", PASSWORD);
-    page.shows(SOON, "Anna Meyer · 1005");
+    page.shows(DEADLINE, "Anna Meyer · 1005");
 
     submit(page, "#forwarding_busy", "1007");
     await_setting(&cluster, "/forwards/busy", "1007");
@@ -47,45 +47,45 @@ fn a_portal_user_works_in_a_browser_until_disabled() {
     // The greeting, and a few seconds of the caller's tone.
     std::thread::sleep(std::time::Duration::from_secs(14));
     message.hang_up();
-    page.shows_in(SOON, "#voicemail", "1006");
-    page.shows_in(SOON, "#history", "Missed");
+    page.shows_in(DEADLINE, "#voicemail", "1006");
+    page.shows_in(DEADLINE, "#history", "Missed");
     page.click("#voicemail [title=Keep]");
-    page.shows_in(SOON, "#voicemail", "kept");
+    page.shows_in(DEADLINE, "#voicemail", "kept");
     page.click("#voicemail [title=Play]");
-    eventually(SOON, "playback", || {
+    eventually(DEADLINE, "playback", || {
         (page.run("document.querySelector('audio')?.currentTime > 0") == true).then_some(())
     });
 
     page.click("#phone-on");
-    page.shows_in(SOON, "#phone-state", "ready");
+    page.shows_in(DEADLINE, "#phone-state", "ready");
     submit(page, "#number", "1006");
-    ben.incoming(1, SOON)
+    ben.incoming(1, DEADLINE)
         .expect("the softphone's call")
         .answer();
-    page.shows_in(SOON, ".call-bar", "Transfer");
+    page.shows_in(DEADLINE, ".call-bar", "Transfer");
     page.assert_accessible("portal");
     cluster.kill(1);
-    page.shows(SOON, "Reconnected");
+    page.shows(DEADLINE, "Reconnected");
     page.click("#do-hold");
-    page.shows_in(SOON, ".call-bar", "On hold");
+    page.shows_in(DEADLINE, ".call-bar", "On hold");
     page.click("#do-transfer");
     submit(page, "#target", "1007");
     colleague
-        .incoming(0, SOON)
+        .incoming(0, DEADLINE)
         .expect("the transferred call")
         .answer();
 
     page.resize((400, 700));
     page.assert_accessible("portal-narrow");
-    eventually(SOON, "the call has left", || {
+    eventually(DEADLINE, "the call has left", || {
         (page.run("!document.querySelector('.call-bar')") == true).then_some(())
     });
     page.click("#dnd");
     await_setting(&cluster, "/do_not_disturb", true);
     page.click("#voicemail [title=Delete]");
     page.click("#choice-1");
-    page.shows(SOON, "No messages.");
+    page.shows(DEADLINE, "No messages.");
     cli(&cluster, "user disable anna");
     await_setting(&cluster, "/registrations", 0);
-    page.shows(SOON, "Forgot your password?");
+    page.shows(DEADLINE, "Forgot your password?");
 }

@@ -5,10 +5,10 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
-use super::{SOON, Visitor, cli, nodes, secret_of, stdout};
+use super::{Visitor, cli, nodes, secret_of, stdout};
 
 const ISSUER: &str = "http://127.0.0.99:9400";
 
@@ -80,7 +80,7 @@ pub(super) fn start_provider(module: &str, base: &str) -> Child {
         .stdin(Stdio::piped())
         .spawn()
         .expect("Node is installed");
-    eventually(SOON, "the provider listens", || {
+    eventually(DEADLINE, "the provider listens", || {
         TcpStream::connect("127.0.0.99:9400").ok()
     });
 

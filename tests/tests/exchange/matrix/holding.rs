@@ -2,21 +2,21 @@
 
 use strowger_tests::apart::site::Takeover;
 use strowger_tests::phone::Call;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::{SOON, Scene};
+use super::Scene;
 
 impl Scene {
     /// The other party may hear its music again before the holder's re-INVITE is over. So the holder waits until it
     /// knows the next owner, and tries again after a 491, as phones do (RFC 3261 §14.1).
     pub(super) fn resume(&self, holder: &Call) {
         if matches!(self.takeover, Takeover::Reinvite) {
-            let told = holder.wait(SOON, |view| {
+            let told = holder.wait(DEADLINE, |view| {
                 view.peer_audio.is_some_and(|at| at.ip() != self.dying.ip())
             });
             assert!(told.is_some(), "nobody told it: {:?}", holder.view());
         }
-        let status = eventually(SOON, "the re-INVITE of the next owner is over", || {
+        let status = eventually(DEADLINE, "the re-INVITE of the next owner is over", || {
             Some(holder.resume()).filter(|status| *status != Some(491))
         });
         assert_eq!(status, Some(200));

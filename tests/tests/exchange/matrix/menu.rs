@@ -1,8 +1,9 @@
 //! A call in a menu.
 
 use strowger_tests::cluster::GREETING_HZ;
+use strowger_tests::poll::DEADLINE;
 
-use super::{Row, SOON, nothing};
+use super::{Row, nothing};
 use crate::apart::hears;
 
 pub(super) const ROWS: [Row; 1] = [Row {
@@ -19,7 +20,9 @@ pub(super) const ROWS: [Row; 1] = [Row {
     after: |_, begun| {
         hears(&begun.calls[0], GREETING_HZ, "the menu again");
         begun.calls[0].audio().dial("1");
-        let called = begun.phones[1].incoming(0, SOON).expect("it rings there");
+        let called = begun.phones[1]
+            .incoming(0, DEADLINE)
+            .expect("it rings there");
         called.answer();
         Some([begun.calls[0].clone(), called])
     },

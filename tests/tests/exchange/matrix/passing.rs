@@ -2,9 +2,10 @@
 
 use std::time::Instant;
 
-use super::{Begun, CALLER_HZ, OTHER_HZ, Row, SOON, Scene, nothing};
+use super::{Begun, CALLER_HZ, OTHER_HZ, Row, Scene, nothing};
 use crate::apart::{answers, hears};
 use strowger_tests::cluster::MUSIC_HZ;
+use strowger_tests::poll::DEADLINE;
 
 impl Scene {
     /// Two phones talk through the dying node; the called one holds, and asks a colleague through
@@ -15,8 +16,8 @@ impl Scene {
         let asked = self.phone(colleague, OTHER_HZ);
         answers(&asked);
         let consult = begun.phones[1].call(self.living, colleague);
-        assert!(consult.answered(SOON), "{:?}", consult.view());
-        let answered = asked.incoming(0, SOON).expect("it rang there");
+        assert!(consult.answered(DEADLINE), "{:?}", consult.view());
+        let answered = asked.incoming(0, DEADLINE).expect("it rang there");
         begun.phones.push(asked);
         begun.calls.extend([consult, answered]);
         begun
@@ -33,7 +34,9 @@ fn connect(begun: &mut Begun) {
         asks.view()
     );
     begun.connected = Some(Instant::now());
-    begun.calls[2].ended(SOON).expect("the other call is over");
+    begun.calls[2]
+        .ended(DEADLINE)
+        .expect("the other call is over");
 }
 
 /// The party on hold is at a node that lives, and the colleague is asked through the dying one.
@@ -43,12 +46,12 @@ fn asks_there(scene: &Scene) -> Begun {
     answers(&asks);
     answers(&asked);
     let waits = caller.call(scene.living, "1098");
-    assert!(waits.answered(SOON), "{:?}", waits.view());
-    let own = asks.incoming(0, SOON).expect("it rang there");
+    assert!(waits.answered(DEADLINE), "{:?}", waits.view());
+    let own = asks.incoming(0, DEADLINE).expect("it rang there");
     assert_eq!(own.hold(), Some(200));
     let consult = asks.call(scene.dying, "1099");
-    assert!(consult.answered(SOON), "{:?}", consult.view());
-    let answered = asked.incoming(0, SOON).expect("it rang there");
+    assert!(consult.answered(DEADLINE), "{:?}", consult.view());
+    let answered = asked.incoming(0, DEADLINE).expect("it rang there");
     hears(&answered, OTHER_HZ, "the colleague before");
     Begun {
         phones: vec![caller, asks, asked],
@@ -73,13 +76,13 @@ pub(super) const ROWS: [Row; 5] = [
             };
             hears(answered, OTHER_HZ, "the colleague is still asked");
             assert_eq!(own.refer_to(consult), Some(202), "{:?}", own.view());
-            consult.ended(SOON).expect("that call is over");
+            consult.ended(DEADLINE).expect("that call is over");
             for (call, hz) in [(waits, OTHER_HZ), (answered, CALLER_HZ)] {
                 call.audio().forget();
                 hears(call, hz, "the two that were connected");
             }
             answered.hang_up();
-            waits.ended(SOON).expect("the caller is told");
+            waits.ended(DEADLINE).expect("the caller is told");
             // The talk is in the record of the other call.
             None
         },
@@ -98,7 +101,7 @@ pub(super) const ROWS: [Row; 5] = [
             own.dial("*2");
             hears(&begun.calls[0], MUSIC_HZ, "music before");
             own.dial("1096#");
-            let answered = asked.incoming(0, SOON).expect("it rings there");
+            let answered = asked.incoming(0, DEADLINE).expect("it rings there");
             begun.calls.push(answered);
             begun.phones.push(asked);
             hears(&begun.calls[2], OTHER_HZ, "the colleague is asked");
@@ -164,7 +167,7 @@ pub(super) const ROWS: [Row; 5] = [
         after: |scene, begun| {
             hears(&begun.calls[0], MUSIC_HZ, "music after");
             let taker = begun.phones[2].call(scene.living, "701");
-            assert!(taker.answered(SOON), "{:?}", taker.view());
+            assert!(taker.answered(DEADLINE), "{:?}", taker.view());
             Some([begun.calls[0].clone(), taker])
         },
         records: &["answered"],

@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 
 use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::{Begun, CALLER_HZ, OTHER_HZ, Row, SOON, Scene, nothing};
+use super::{Begun, CALLER_HZ, OTHER_HZ, Row, Scene, nothing};
 use crate::apart::{answers, hears};
 use crate::mixes::{all_hear, hears_only};
 
@@ -29,7 +29,7 @@ impl Scene {
         answers(&asked);
         begun.calls[1].audio().dial("*2");
         begun.calls[1].audio().dial(&format!("{third}#"));
-        let answered = asked.incoming(0, SOON).expect("it rings there");
+        let answered = asked.incoming(0, DEADLINE).expect("it rings there");
         begun.calls.push(answered);
         begun.phones.push(asked);
         hears(&begun.calls[2], OTHER_HZ, "the third one is asked");
@@ -47,7 +47,7 @@ fn all_talk(begun: &Begun) {
 /// Dials the conference room at this service address.
 fn enters(phone: &Phone, at: SocketAddr) -> Call {
     let call = phone.call(at, "7000");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     call
 }
 
@@ -83,13 +83,15 @@ fn with_a_whisper(scene: &Scene) -> Begun {
     let mut begun = scene.talks("1086", "1087");
     let supervisor = scene.phone("1088", THIRD_HZ);
     answers(&supervisor);
-    let id = eventually(SOON, "the talk is in the list", || {
+    let id = eventually(DEADLINE, "the talk is in the list", || {
         let calls = scene.cluster.any_api().list("/v1/calls")?;
         let own = calls.iter().find(|row| row["from"] == "1086")?;
         own["id"].as_str().map(str::to_owned)
     });
     scene.command(&["call", "whisper", &id, "--at", "1088"]);
-    let ear = supervisor.incoming(0, SOON).expect("that phone is called");
+    let ear = supervisor
+        .incoming(0, DEADLINE)
+        .expect("that phone is called");
     begun.phones.push(supervisor);
     begun.calls.push(ear);
     is_whispered_to(&begun);
@@ -107,7 +109,7 @@ fn is_whispered_to(begun: &Begun) {
 
 /// The recording of the call from 1089 runs.
 fn is_recorded(scene: &Scene) {
-    eventually(SOON, "the talk is recorded", || {
+    eventually(DEADLINE, "the talk is recorded", || {
         let calls = scene.cluster.any_api().list("/v1/calls")?;
         let own = calls.iter().find(|row| row["from"] == "1089")?;
         (own["recording"] == "on").then_some(())
@@ -122,7 +124,7 @@ fn with_a_recording(scene: &Scene) -> Begun {
     );
     answers(&called);
     let call = caller.call(scene.dying, "4010");
-    let other = called.incoming(0, SOON).expect("it rings there");
+    let other = called.incoming(0, DEADLINE).expect("it rings there");
     let begun = Begun {
         phones: vec![caller, called],
         calls: vec![call, other],

@@ -1,18 +1,14 @@
 //! Shifts, coverage and adherence on a cluster.
 
-use std::time::Duration;
-
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::terminal::Terminal;
 
 use super::{assert_near, with_file};
-
-const SOON: Duration = Duration::from_secs(30);
 
 fn cli(cluster: &Cluster, line: &str, file: &str) -> String {
     let (code, out, err) = with_file(cluster.client(), line, file);
@@ -108,7 +104,7 @@ fn check_adherence(cluster: &Cluster) {
     assert_eq!(phone.register(cluster.service(0), 600), Some(200));
     let path = "/v1/shifts/adherence?period=2d";
     let once = |status: &str| {
-        eventually(SOON, status, || {
+        eventually(DEADLINE, status, || {
             api.list(path).filter(|rows| rows[0]["status"] == status)
         })
     };
@@ -132,7 +128,7 @@ fn check_adherence(cluster: &Cluster) {
         .expect("a response")
         .json;
     let agent = api.with_token(token["token"].as_str().expect("a token"));
-    let own = eventually(SOON, "the agent's view", || agent.list(path));
+    let own = eventually(DEADLINE, "the agent's view", || agent.list(path));
     assert!(own.len() == 1 && own[0]["agent"] == "a2", "{own:?}");
 
     let report = api
@@ -145,10 +141,10 @@ fn check_adherence(cluster: &Cluster) {
         80,
     );
     screen
-        .wait(SOON, |text| text.contains("main"))
+        .wait(DEADLINE, |text| text.contains("main"))
         .expect("the overview");
     screen.send(":adherence\r");
-    let shown = screen.wait(SOON, |text| {
+    let shown = screen.wait(DEADLINE, |text| {
         text.contains("absent") && text.contains("not taking calls")
     });
     assert!(shown.is_some(), "{}", screen.text());
@@ -178,7 +174,7 @@ fn own_history_gives_the_forecast_and_the_need() {
     assert!(sum(&coverage, "needed") > 0.0 && sum(&coverage, "scheduled") > 0.0);
     let halved = list("shift coverage --period this-week --shrinkage 50%");
     assert_eq!(sum(&halved, "needed"), 2.0 * sum(&coverage, "needed"));
-    eventually(SOON, "the next hour's need", || {
+    eventually(DEADLINE, "the next hour's need", || {
         let board = api.get("/v1/board").ok()?.json;
         board["queues"]
             .as_array()?

@@ -6,13 +6,12 @@ use std::time::Duration;
 use strowger_tests::asterisk::Asterisk;
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::{Cluster, GREETING_HZ, MUSIC_HZ};
-use strowger_tests::lamp::Lamp;
 use strowger_tests::phone::Login;
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::phone::lamp::Lamp;
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::tone;
 use strowger_tests::unpacked::Unpacked;
 
-pub const SOON: Duration = Duration::from_secs(30);
 const PHONE_HZ: [u32; 4] = [620, 1_000, 1_800, 2_100];
 const RINGBACK_HZ: u32 = 425;
 
@@ -88,7 +87,7 @@ impl Office {
             let owner = self.cluster.holder(service);
             self.cluster.kill(owner);
             self.dead = Some(owner);
-            eventually(SOON, "the address moves", || {
+            eventually(DEADLINE, "the address moves", || {
                 (self.cluster.holder(service) != owner).then_some(())
             });
         }
@@ -96,7 +95,7 @@ impl Office {
 
     /// Waits until no call is left, and restarts the killed node.
     pub fn settle(&mut self) {
-        eventually(SOON, "all calls end", || {
+        eventually(DEADLINE, "all calls end", || {
             self.cluster
                 .any_api()
                 .list("/v1/calls")
@@ -160,7 +159,7 @@ impl Person {
             tone_hz: hz,
             answers: false,
         });
-        assert!(pbx.is_none() || phone.registers(SOON));
+        assert!(pbx.is_none() || phone.registers(DEADLINE));
         let server = pbx.map_or("127.0.0.52:5070", |_| "127.0.0.1");
         Self { phone, server, hz }
     }
@@ -201,7 +200,7 @@ impl Person {
     #[track_caller]
     pub fn sees(&mut self, event: &str) {
         assert!(
-            self.phone.wait_for(event, SOON),
+            self.phone.wait_for(event, DEADLINE),
             "no {event} in {:?}",
             self.phone.events()
         );
@@ -244,7 +243,7 @@ impl Person {
             Some((tone::read_wav(&path)?.1, path))
         };
         let before = latest();
-        let found = within_time(SOON, || {
+        let found = within_time(DEADLINE, || {
             std::thread::sleep(Duration::from_millis(100));
             let (audio, path) = latest()?;
             let old = before.as_ref().filter(|(_, old)| *old == path);

@@ -9,10 +9,10 @@ use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::{Call, Phase, Phone};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::softphone::{Line, Softphone, Softphones};
 
-use super::{ASTERISK, KAMAILIO, Phones, SOON, with_trunks};
+use super::{ASTERISK, KAMAILIO, Phones, with_trunks};
 use crate::agent_page::page;
 
 /// The extensions. Trunks reach each by a number of the site, which begins with 5 instead of 1.
@@ -108,14 +108,14 @@ impl Party {
             Maker::Baresip(_) | Maker::Desk(_) => {}
             Maker::Softphone(phone) => {
                 let rings = || phone.phases().contains(&Phase::Ringing).then_some(());
-                eventually(SOON, &what, rings);
+                eventually(DEADLINE, &what, rings);
                 phone.answer();
             }
             Maker::Page(page) => {
-                eventually(SOON, &what, || {
+                eventually(DEADLINE, &what, || {
                     (phone_state(page) == "ringing").then_some(())
                 });
-                page.shows(SOON, "Ringing");
+                page.shows(DEADLINE, "Ringing");
                 page.shortcut("Enter");
             }
         }
@@ -143,7 +143,7 @@ impl Party {
     fn hears(&mut self, hz: u32, what: &str) {
         let grows = |tenths: &dyn Fn() -> usize| {
             let mut least = usize::MAX;
-            eventually(SOON, what, || {
+            eventually(DEADLINE, what, || {
                 // linphone begins its recording anew with each call.
                 let now = tenths();
                 least = least.min(now);
@@ -153,14 +153,14 @@ impl Party {
         match &mut self.maker {
             Maker::Baresip(phone) => grows(&|| phone.tenths_of(hz)),
             Maker::Softphone(phone) => grows(&|| phone.tenths_of(hz)),
-            Maker::Page(page) => eventually(SOON, what, || {
+            Maker::Page(page) => eventually(DEADLINE, what, || {
                 let level = page.run("document.getElementById('heard').value");
                 level.as_f64().filter(|level| *level > 0.02).map(drop)
             }),
             Maker::Desk(phone) => {
-                let audio = eventually(SOON, what, || present(phone)).audio();
+                let audio = eventually(DEADLINE, what, || present(phone)).audio();
                 audio.forget();
-                eventually(SOON, what, || audio.hears(hz).then_some(()));
+                eventually(DEADLINE, what, || audio.hears(hz).then_some(()));
             }
         }
     }
@@ -170,15 +170,15 @@ impl Party {
 fn page_as_phone(cluster: &Cluster, program: &Path, hz: u32) -> Maker {
     let mut page = page(cluster, program);
     page.open_without_policy(&format!("{}/agent", cluster.api(1).base()));
-    page.shows(SOON, "Signed out");
+    page.shows(DEADLINE, "Signed out");
     page.run(SECURE_SOCKET);
     page.run(&MICROPHONE.replace("HZ", &hz.to_string()));
     page.run("document.getElementById('phone-on').click()");
-    eventually(SOON, "the page is a phone", || {
+    eventually(DEADLINE, "the page is a phone", || {
         (phone_state(&mut page) == "ready").then_some(())
     });
     page.shortcut("i");
-    page.shows(SOON, "Ready");
+    page.shows(DEADLINE, "Ready");
     Maker::Page(Box::new(page))
 }
 
@@ -218,7 +218,7 @@ fn parties(
         ..line
     });
     let page = page_as_phone(cluster, browser, 1_000);
-    eventually(SOON, "all four are registered", || {
+    eventually(DEADLINE, "all four are registered", || {
         let rows = cluster.any_api().list("/v1/registrations")?;
         (rows.len() == 4).then_some(())
     });
@@ -256,7 +256,7 @@ fn hear_each_other(parties: &mut [Party], calls: &[[usize; 2]]) {
 
 /// Checks that three calls are encrypted, and returns their nodes.
 fn owners(cluster: &Cluster) -> Vec<u64> {
-    let calls = eventually(SOON, "there are three calls", || {
+    let calls = eventually(DEADLINE, "there are three calls", || {
         let calls = cluster.any_api().list("/v1/calls");
         calls.filter(|calls| calls.len() == 3)
     });
@@ -290,7 +290,7 @@ fn all_call(cluster: &mut Cluster, parties: &mut [Party]) {
             println!(
                 "node {node}, which has {count} of these calls and the connections, is killed:"
             );
-            eventually(SOON, "other nodes have the calls", || {
+            eventually(DEADLINE, "other nodes have the calls", || {
                 (!owners(cluster).contains(&node)).then_some(())
             });
             hear_each_other(parties, round);
@@ -301,7 +301,7 @@ fn all_call(cluster: &mut Cluster, parties: &mut [Party]) {
         let hung_up = Instant::now();
         for party in &mut *parties {
             let what = format!("{} has no call any more", party.name);
-            let patience = if is_last { BACK_MAX } else { SOON };
+            let patience = if is_last { BACK_MAX } else { DEADLINE };
             eventually(patience, &what, || party.is_free().then_some(()));
             if is_last {
                 println!("  {what}, after {} ms", hung_up.elapsed().as_millis());

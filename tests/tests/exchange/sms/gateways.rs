@@ -4,11 +4,12 @@ use std::net::TcpStream;
 use std::process::Command;
 
 use serde_json::{Value, json};
-use strowger_tests::cluster::{Cluster, spawn};
-use strowger_tests::poll::eventually;
+use strowger_tests::cluster::Cluster;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::ports::free_port;
+use strowger_tests::process::Process;
 
-use super::{Process, SOON, Smsc, expect, install, send, start, texts};
+use super::{Smsc, expect, install, send, start, texts};
 
 pub(super) const ORIGIN: &str = "http://127.0.0.2:8080";
 /// The SHA-256 of the password.
@@ -72,12 +73,11 @@ fn kannel(cluster: &Cluster, smsc: &Smsc, port: u16) {
         [("/usr/sbin/bearerbox", inner), ("/usr/sbin/smsbox", port)].map(|(program, port)| {
             let mut command = Command::new(program);
             command.args(["-v", "4"]).arg(&path);
-            let (child, output) = spawn(command);
-            let process = Process(child);
-            eventually(SOON, program, || {
+            let process = Process::spawn(&command);
+            eventually(DEADLINE, program, || {
                 TcpStream::connect(("127.0.0.1", port)).ok()
             });
-            (process, output)
+            process
         });
     for (number, text, coding) in [
         ("+8613800138001", "5€  @ ü+", 0),
@@ -92,7 +92,7 @@ fn kannel(cluster: &Cluster, smsc: &Smsc, port: u16) {
     }
     send(cluster, "kannel", number, &long);
     expect(cluster, number, "status", &["delivered"]);
-    eventually(SOON, "both parts arrive", || {
+    eventually(DEADLINE, "both parts arrive", || {
         (texts(&smsc.submitted("to", number)).concat() == long).then_some(())
     });
 }
@@ -120,7 +120,7 @@ fn twilio(cluster: &Cluster, smsc: &Smsc) {
     }
     expect(cluster, number, "text", &[AWKWARD]);
     send(cluster, "main", number, AWKWARD);
-    let request = eventually(SOON, "the request arrives", || {
+    let request = eventually(DEADLINE, "the request arrives", || {
         smsc.submitted("user", "twilio").pop()
     });
     assert_eq!(
@@ -154,7 +154,7 @@ fn template(cluster: &Cluster, smsc: &Smsc) {
         );
     }
     send(cluster, "json", number, AWKWARD);
-    let request = eventually(SOON, "the request arrives", || {
+    let request = eventually(DEADLINE, "the request arrives", || {
         smsc.submitted("user", "json").pop()
     });
     assert_eq!(

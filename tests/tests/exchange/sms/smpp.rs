@@ -4,9 +4,9 @@ use serde_json::json;
 use strowger_tests::channel_failover::{self, CUSTOMERS, Remote};
 use strowger_tests::cluster::{Cluster, node_number};
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::{SOON, Smsc, cli, expect, expect_alarm, send, start, texts};
+use super::{Smsc, cli, expect, expect_alarm, send, start, texts};
 use crate::agentless::{start_text_campaign, task_when};
 
 fn with_accounts(accounts: &[(&'static str, &str)]) -> (Cluster, Smsc) {
@@ -45,7 +45,7 @@ fn texts_are_exchanged_billed_and_survive_a_failover() {
     expect_alarm(&cluster, "part 2 of 3: message queue full");
     acknowledged_parts_survive_their_node(&mut cluster, &smsc);
     smsc.script(number, &json!([0]));
-    eventually(SOON, "the successor continues the text", || {
+    eventually(DEADLINE, "the successor continues the text", || {
         // Refused, unless the node died during a probe and left the text unknown.
         cluster.command(&["interaction", "retry", &id, "1"]);
         (smsc.submitted("to", number).len() > 1).then_some(())
@@ -54,7 +54,7 @@ fn texts_are_exchanged_billed_and_survive_a_failover() {
 
     let before = smsc.submitted("unbound", "main").len();
     cluster.stop();
-    eventually(SOON, "the node unbinds", || {
+    eventually(DEADLINE, "the node unbinds", || {
         (smsc.submitted("unbound", "main").len() > before).then_some(())
     });
 }
@@ -229,7 +229,7 @@ fn a_flow_texts_the_caller_once(cluster: &Cluster, smsc: &Smsc) {
     assert!(
         caller
             .call(cluster.service(0), "4001")
-            .ended(SOON)
+            .ended(DEADLINE)
             .is_some()
     );
     expect(cluster, number, "status", &["delivered"]);

@@ -2,15 +2,15 @@
 
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::gateways::ORIGIN;
-use super::{SOON, Smsc, cli, expect, expect_alarm, send};
+use super::{Smsc, cli, expect, expect_alarm, send};
 use crate::agentless::start_text_campaign;
 
 pub(super) fn opt_outs_and_opt_ins(cluster: &Cluster, smsc: &Smsc) {
     let expect_listed = |number: &str, is_listed: bool| {
-        eventually(SOON, "the DNC list follows", || {
+        eventually(DEADLINE, "the DNC list follows", || {
             (cli(cluster, &["dnc", "list"]).to_string().contains(number) == is_listed).then_some(())
         });
     };
@@ -52,7 +52,7 @@ pub(super) fn cancel_answers_a_question_on_a_second_number(cluster: &Cluster, sm
         "closed"
     );
     cli(cluster, &["interaction", "reply", &id, "Cancelled"]);
-    let sent = eventually(SOON, "the reply is submitted", || {
+    let sent = eventually(DEADLINE, "the reply is submitted", || {
         smsc.submitted("Body", "Cancelled").pop()
     });
     assert_eq!(sent["From"], second);
@@ -161,7 +161,7 @@ fn fail_by_receipt(cluster: &Cluster, smsc: &Smsc, to: &str, code: &str) {
 }
 
 fn request_to(smsc: &Smsc, to: &str) -> Value {
-    eventually(SOON, "the request arrives", || {
+    eventually(DEADLINE, "the request arrives", || {
         smsc.submitted("user", "twilio")
             .into_iter()
             .find(|request| request["To"] == to)

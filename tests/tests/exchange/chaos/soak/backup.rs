@@ -8,11 +8,11 @@ use serde_json::Value;
 use strowger_tests::apart::Apart;
 use strowger_tests::daemon::{Daemon, verb};
 use strowger_tests::network::Network;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::SURVIVOR;
 use super::stored::Stored;
-use super::workload::{Audit, TIMEOUT};
+use super::workload::Audit;
 use crate::backup::text;
 use crate::continuous_backup::{Offsite, archived, succeeds};
 
@@ -75,7 +75,7 @@ impl Backup {
 }
 
 pub fn missed_rpo(cluster: &Apart) -> Option<String> {
-    let lag_ms = eventually(TIMEOUT, "the backup's lag", || {
+    let lag_ms = eventually(2 * DEADLINE, "the backup's lag", || {
         cluster.api(SURVIVOR).get("/v1/cluster").ok()?.json["continuous_backup"]["lag_ms"].as_u64()
     });
     (lag_ms > RPO_MS).then(|| format!("the backup lags by {lag_ms} ms"))

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 use strowger_tests::apart::phones_at;
 use strowger_tests::phone::{Phone, Policy, View};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::MINUTE;
 use super::stored::Stored;
-use super::workload::{Audit, Nodes, TIMEOUT, Workload};
+use super::workload::{Audit, Nodes, Workload};
 
 const RING: Duration = Duration::from_millis(500);
 const TALK: Duration = Duration::from_millis(1_500);
@@ -91,14 +91,14 @@ impl Workload for Campaign {
             &json!({"campaign": "offer", "number": number}),
         );
         self.leads.push(number);
-        eventually(TIMEOUT, "the dialer keeps up", || {
+        eventually(2 * DEADLINE, "the dialer keeps up", || {
             self.collect_calls();
             (self.leads.len() <= self.calls.len() + BACKLOG_MAX).then_some(())
         });
     }
 
     fn drain(&mut self, nodes: &Nodes) {
-        eventually(3 * TIMEOUT, "all leads are done", || {
+        eventually(4 * DEADLINE, "all leads are done", || {
             (nodes.survivor().get("/v1/campaigns/offer").ok()?.json["left"] == 0).then_some(())
         });
     }

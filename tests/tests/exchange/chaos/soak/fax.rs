@@ -7,12 +7,12 @@ use std::time::Instant;
 
 use serde_json::Value;
 use strowger_tests::apart::{Apart, phones_at, service};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
 use super::SURVIVOR;
 use super::stored::{Stored, digest};
-use super::workload::{Audit, Nodes, TIMEOUT, Workload};
+use super::workload::{Audit, Nodes, Workload};
 use crate::company_network::succeed;
 use crate::email::field;
 use crate::fax_server::gateway::{Gateway, Media};
@@ -62,7 +62,7 @@ impl Fax {
             let mut modem = gateway.receive();
             modem.report().expect("a report");
             copies += usize::from(modem.pdf().is_ok_and(|pdf| pages::of_pdf(&pdf) == document));
-            let is_retried = eventually(TIMEOUT, "the attempt has a result", || {
+            let is_retried = eventually(2 * DEADLINE, "the attempt has a result", || {
                 let fax = nodes.survivor().get(&path).ok()?.json;
                 (fax["state"].as_str()? != "sending").then(|| fax["state"] == "queued")
             });

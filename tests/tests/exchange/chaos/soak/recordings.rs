@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use strowger_tests::apart::{phones_at, service};
 use strowger_tests::phone::Phone;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::stored::Stored;
-use super::workload::{Audit, Nodes, TIMEOUT, Workload};
+use super::workload::{Audit, Nodes, Workload};
 use crate::chaos::load::Served;
 
 /// Each takes 50 messages from unauthenticated callers, which is enough for ten hours.
@@ -52,7 +52,7 @@ impl Workload for Voicemail {
             .cycle()
             .skip(n)
             .enumerate();
-        let (phone, call) = eventually(TIMEOUT, "voicemail answers", || {
+        let (phone, call) = eventually(2 * DEADLINE, "voicemail answers", || {
             let (attempt, server) = servers.next()?;
             let phone = Phone::new(phones_at(10), &format!("56{attempt:02}{n:05}"), "", 440);
             let call = phone.call(server, &number);
@@ -65,7 +65,7 @@ impl Workload for Voicemail {
         });
         std::thread::sleep(TALK);
         // A digit can be lost in a failover.
-        let view = eventually(TIMEOUT, "voicemail confirms and hangs up", || {
+        let view = eventually(2 * DEADLINE, "voicemail confirms and hangs up", || {
             call.audio().dial("#");
             call.ended(TALK)
         });

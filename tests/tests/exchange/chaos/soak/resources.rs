@@ -10,10 +10,9 @@ use std::time::{Duration, Instant};
 
 use strowger_tests::agent_calls::quantile;
 use strowger_tests::apart::Apart;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::SURVIVOR;
-use super::workload::TIMEOUT;
 
 const MIB: f64 = 1_048_576.0;
 /// The heap's growth after the warm-up. The store's gauge omits the unused part of each memtable's 1 MiB arena block,
@@ -60,7 +59,11 @@ impl Usage {
 
     /// The sample with the median heap, which ignores flushes and compactions.
     pub fn median_until(cluster: &Apart, end: Instant) -> Self {
-        let sample = || eventually(TIMEOUT, "the survivor's metrics", || Self::read(cluster));
+        let sample = || {
+            eventually(2 * DEADLINE, "the survivor's metrics", || {
+                Self::read(cluster)
+            })
+        };
         let mut samples = vec![sample()];
         while let Some(left) = end.checked_duration_since(Instant::now()) {
             std::thread::sleep(left.min(SAMPLE_INTERVAL));

@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use strowger_tests::api::Api;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::tone;
 
 use super::recordings::MAILBOXES;
-use super::workload::TIMEOUT;
 use crate::email::field;
 use crate::fax_server::pages;
 
@@ -33,7 +32,7 @@ impl Stored {
             fax["digest"] = json!(pdf.ok().map(|pdf| digest(&pages::of_pdf(&pdf).concat())));
         }
         Self(BTreeMap::from([
-            ("CDRs", eventually(TIMEOUT, "the CDRs", || api.cdrs())),
+            ("CDRs", eventually(2 * DEADLINE, "the CDRs", || api.cdrs())),
             ("conversations", conversations),
             ("faxes", faxes),
             ("leads", leads(api)),
@@ -78,7 +77,7 @@ fn add_audio(api: &Api, route: &str, rows: &mut [Value]) {
 }
 
 fn list(api: &Api, path: &str) -> Vec<Value> {
-    eventually(TIMEOUT, path, || api.list(&format!("/v1/{path}")))
+    eventually(2 * DEADLINE, path, || api.list(&format!("/v1/{path}")))
 }
 
 /// `parameter` takes the `cursor` field of the previous page's last row.
@@ -97,7 +96,7 @@ fn paged(api: &Api, path: &str, parameter: &str, cursor: &str) -> Vec<Value> {
 fn leads(api: &Api) -> Vec<Value> {
     let page = |after: &str| {
         let path = format!("/v1/tasks?campaign=offer{after}");
-        eventually(TIMEOUT, &path, || {
+        eventually(2 * DEADLINE, &path, || {
             api.get(&path)
                 .ok()
                 .filter(|response| response.status == 200)

@@ -12,12 +12,12 @@ use strowger_tests::channel_failover::Remote;
 use strowger_tests::chat::Visitor;
 use strowger_tests::cluster::node_number;
 use strowger_tests::mock_server::{Response, serve, serve_http};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
 use super::SURVIVOR;
 use super::stored::Stored;
-use super::workload::{Audit, Nodes, TIMEOUT, Workload};
+use super::workload::{Audit, Nodes, Workload};
 use crate::chaos::load::agents_device;
 use crate::email::provider::Provider;
 use crate::email::{field, mail};
@@ -51,14 +51,18 @@ pub fn workloads(cluster: &Apart, smpp: &str) -> Vec<Box<dyn Workload>> {
 }
 
 pub fn await_connectors(cluster: &Apart) {
-    eventually(TIMEOUT, "all three connectors run on the survivor", || {
-        let mut actors = cluster.any_api().list("/v1/actors")?;
-        actors.retain(|actor| {
-            actor["kind"] == "connector"
-                && node_number(&actor["node"]) == Some(cluster.id(SURVIVOR))
-        });
-        (actors.len() == 3).then_some(())
-    });
+    eventually(
+        2 * DEADLINE,
+        "all three connectors run on the survivor",
+        || {
+            let mut actors = cluster.any_api().list("/v1/actors")?;
+            actors.retain(|actor| {
+                actor["kind"] == "connector"
+                    && node_number(&actor["node"]) == Some(cluster.id(SURVIVOR))
+            });
+            (actors.len() == 3).then_some(())
+        },
+    );
 }
 
 fn provider_ip() -> IpAddr {
@@ -140,14 +144,18 @@ impl<F: FarEnd> Workload for Conversations<F> {
                 .find(|message| message["text"] == text)
         };
         self.far_end.ask(n, &question, nodes);
-        let path = eventually(TIMEOUT, &format!("{question} reaches its agent"), || {
-            let open = api.list(&format!("/v1/interactions?agent={}", F::CHANNEL))?;
-            let path = format!("/v1/interactions/{}", field(open.first()?, "id"));
-            message(&path, &question).map(|_| path)
-        });
+        let path = eventually(
+            2 * DEADLINE,
+            &format!("{question} reaches its agent"),
+            || {
+                let open = api.list(&format!("/v1/interactions?agent={}", F::CHANNEL))?;
+                let path = format!("/v1/interactions/{}", field(open.first()?, "id"));
+                message(&path, &question).map(|_| path)
+            },
+        );
         let start = Instant::now();
         nodes.post(n, &format!("{path}/messages"), &json!({"text": reply}));
-        eventually(TIMEOUT, &format!("{reply} leaves the outbox"), || {
+        eventually(2 * DEADLINE, &format!("{reply} leaves the outbox"), || {
             message(&path, &reply)
                 .filter(|sent| !matches!(field(sent, "status"), "queued" | "sending"))
         });
@@ -222,7 +230,7 @@ impl FarEnd for Smsc {
         // Other last digits select faults of the SMSC.
         let from = format!("+4915112{n:05}0");
         let pdu = json!({"text": text, "data_coding": 8, "receipted_message_id": format!("m{n}")});
-        eventually(TIMEOUT, text, || {
+        eventually(2 * DEADLINE, text, || {
             self.offer("main", &from, pdu.clone()).then_some(())
         });
     }

@@ -7,13 +7,11 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use strowger_tests::apart::Apart;
 use strowger_tests::api::Api;
-use strowger_tests::poll::within_time;
+use strowger_tests::poll::{DEADLINE, within_time};
 
 use super::SURVIVOR;
 use super::stored::Stored;
 
-/// An SMPP rebind, or the redial of a call that was lost with its node, takes up to a minute.
-pub const TIMEOUT: Duration = Duration::from_secs(120);
 /// The shortest time between two contacts of a workload.
 const INTERVAL: Duration = Duration::from_secs(2);
 
@@ -43,7 +41,7 @@ impl Nodes {
     #[track_caller]
     pub fn retry<T>(&self, n: usize, mut request: impl FnMut(&Api) -> Result<T, String>) -> T {
         let (mut rotation, mut error) = (self.0.iter().cycle().skip(n), String::new());
-        match within_time(TIMEOUT, || {
+        match within_time(2 * DEADLINE, || {
             request(rotation.next()?).map_err(|last| error = last).ok()
         }) {
             Some(value) => value,

@@ -5,13 +5,13 @@ use std::time::Duration;
 use serde_json::json;
 use strowger_tests::api::Api;
 use strowger_tests::cluster::{GREETING_HZ, MUSIC_HZ};
-use strowger_tests::lamp::Lamp;
+use strowger_tests::phone::lamp::Lamp;
 use strowger_tests::phone::message::Login;
 use strowger_tests::phone::{Call, Phone, Policy};
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
 use super::{back_up, command, wait_for};
-use crate::compat::fixture::{Fixture, SERVER, SOON, registered};
+use crate::compat::fixture::{Fixture, SERVER, registered};
 
 const ANNA: &str = "62345678";
 const TRUNK_HZ: u32 = 440;
@@ -46,7 +46,7 @@ pub fn place_all(fixture: &Fixture, api: &Api) {
     carrier.set_policy(AUTO_ANSWER);
     fixture.cli("n1", "agent sign-in a1");
     fixture.cli("n1", "task add offer --number +861062340002");
-    let lead = carrier.incoming(0, SOON).expect("the campaign dials");
+    let lead = carrier.incoming(0, DEADLINE).expect("the campaign dials");
     wait_to_hear(&lead, EXTENSION_HZ);
     hang_up(api, [lead]);
 
@@ -64,7 +64,7 @@ fn back_up_during_calls(fixture: &Fixture, api: &Api) {
     let callback = li.call(SERVER, "4009");
     wait_to_hear(&callback, MUSIC_HZ);
     callback.audio().dial("1");
-    callback.ended(SOON).expect("the callback is confirmed");
+    callback.ended(DEADLINE).expect("the callback is confirmed");
 
     let abandoned = stranger.call(SERVER, "4009");
     wait_to_hear(&abandoned, MUSIC_HZ);
@@ -83,11 +83,11 @@ fn back_up_during_calls(fixture: &Fixture, api: &Api) {
 fn change_voicemail_pin(api: &Api) {
     let owner = registered("1002");
     let call = owner.call(SERVER, "*97");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.audio().dial("054711#");
     std::thread::sleep(Duration::from_secs(4));
     call.audio().dial("4711#");
-    eventually(SOON, "the PIN is stored", || {
+    eventually(DEADLINE, "the PIN is stored", || {
         api.list("/v1/mailboxes")?
             .into_iter()
             .find(|mailbox| mailbox["pin_changed"] == true)
@@ -98,7 +98,7 @@ fn change_voicemail_pin(api: &Api) {
 fn leave_voicemail(api: &Api) {
     let caller = trunk_caller(ANNA);
     let call = caller.call(SERVER, "4000");
-    assert!(call.answered(SOON), "{:?}", call.view());
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.audio().dial("#");
     std::thread::sleep(Duration::from_secs(4));
     hang_up(api, [call]);
@@ -109,7 +109,7 @@ fn train(fixture: &Fixture, api: &Api) {
     let trainee = answering("1004");
     fixture.cli("n1", "training call a3 late-order");
     let call = trainee
-        .incoming(0, SOON)
+        .incoming(0, DEADLINE)
         .expect("the trainee's phone rings");
     std::thread::sleep(TALK);
     call.audio().dial("#");
@@ -123,7 +123,7 @@ fn subscribe_to_blf() {
     let login = Login::new("1002", "fixture-secret-1002");
     let mut lamp = Lamp::new([127, 0, 0, 80].into(), login, SERVER);
     assert_eq!(lamp.subscribe("2001", "dialog", 3_600).status(), Some(200));
-    lamp.wait(0, SOON, |_| true).expect("the first NOTIFY");
+    lamp.wait(0, DEADLINE, |_| true).expect("the first NOTIFY");
 }
 
 fn trunk_caller(number: &str) -> Phone {
@@ -138,13 +138,13 @@ fn answering(extension: &str) -> Phone {
 
 #[track_caller]
 fn wait_to_hear(call: &Call, hz: u32) {
-    let heard = call.wait(SOON, |_| call.audio().hears(hz));
+    let heard = call.wait(DEADLINE, |_| call.audio().hears(hz));
     assert!(heard.is_some(), "{:?}", call.view());
 }
 
 fn hang_up(api: &Api, calls: impl IntoIterator<Item = Call>) {
     calls.into_iter().for_each(|call| call.hang_up());
-    eventually(SOON, "all calls have ended", || {
+    eventually(DEADLINE, "all calls have ended", || {
         api.list("/v1/calls").filter(Vec::is_empty)
     });
 }

@@ -5,21 +5,18 @@
 //! contact from another of its addresses, with the number in To only.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, SocketAddr, UdpSocket};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use md5::{Digest, Md5};
 
-use crate::phone::message::{Message, address_of, description, parameter, uri_of};
+use super::link::lock;
+use super::message::{Message, address_of, description, parameter, uri_of};
+use super::{Call, Login, Phase, Phone};
 
-/// How long the thread waits for a datagram before it looks whether it has to end.
-const TICK: Duration = Duration::from_millis(20);
 /// The realm of all challenges.
 const REALM: &str = "lines.invalid";
-/// After this time an unanswered request is sent again. Carriers wait for 500 ms; here it is to be
-/// seen how soon the exchange is back.
-const AGAIN: Duration = Duration::from_millis(100);
 
 /// A call that the carrier was sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -45,7 +42,6 @@ pub struct Contact {
 
 #[derive(Default)]
 struct State {
-    closed: bool,
     /// Lifetime granted, s; longer wishes are shortened.
     expires_s: u64,
     contacts: Vec<Contact>,
@@ -58,42 +54,43 @@ struct State {
     nonces: BTreeSet<String>,
     calls: BTreeMap<String, Taken>,
     /// The last response to each transaction.
-    responses: BTreeMap<String, Vec<u8>>,
+    responses: BTreeMap<String, Message>,
     wrong: Vec<String>,
 }
 
-/// The carrier.
+/// The carrier. It stops when dropped.
 pub struct Carrier {
-    socket: UdpSocket,
+    _phone: Phone,
+    service: Arc<Service>,
+}
+
+struct Service {
     address: SocketAddr,
-    user: String,
-    password: Mutex<String>,
+    login: Mutex<Login>,
     state: Mutex<State>,
 }
 
 impl Carrier {
     /// Begins to serve one account at `address`. Registrations last `expires_s` at most.
-    pub fn start(address: SocketAddr, (user, password): (&str, &str), expires_s: u64) -> Arc<Self> {
-        let socket = UdpSocket::bind(address).expect("the carrier's address is free");
-        let timeout = socket.set_read_timeout(Some(TICK));
-        timeout.expect("a UDP socket takes a timeout");
-        let carrier = Arc::new(Self {
-            socket,
+    pub fn start(address: SocketAddr, (user, password): (&str, &str), expires_s: u64) -> Self {
+        let service = Arc::new(Service {
             address,
-            user: user.to_owned(),
-            password: Mutex::new(password.to_owned()),
+            login: Mutex::new(Login::new(user, password)),
             state: Mutex::new(State {
                 expires_s,
                 ..State::default()
             }),
         });
-        let own = Arc::clone(&carrier);
-        std::thread::spawn(move || own.run());
-        carrier
+        let (phone, own) = (Phone::at(address, "carrier", "", 440), Arc::clone(&service));
+        phone.set_script(move |request| own.respond(request));
+        Self {
+            _phone: phone,
+            service,
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.service.lock()
     }
 
     /// The contacts registered now.
@@ -127,33 +124,43 @@ impl Carrier {
 
     /// Changes the password of the account.
     pub fn set_password(&self, password: &str) {
-        let mut own = self.password.lock().unwrap_or_else(PoisonError::into_inner);
-        *own = password.to_owned();
+        password.clone_into(&mut lock(&self.service.login).password);
     }
 
-    /// Ends the carrier.
-    pub fn stop(&self) {
-        self.lock().closed = true;
-    }
-
-    fn run(&self) {
-        let mut buffer = vec![0u8; 65_535];
-        while !self.lock().closed {
-            let Ok((length, from)) = self.socket.recv_from(&mut buffer) else {
-                continue;
-            };
-            let message = buffer.get(..length).and_then(Message::parse);
-            let Some(request) = message.filter(|message| message.status().is_none()) else {
-                continue;
-            };
-            if let Some(response) = self.respond(&request) {
-                // A node that has just died takes nothing.
-                let _ = self.socket.send_to(&response, from);
-            }
+    /// Calls a number at the contact registered last, from another address of the carrier, and hangs up once it is
+    /// answered. Returns the final status, `None` without one.
+    pub fn call(&self, from: IpAddr, number: &str, within: Duration) -> Option<u16> {
+        let (contact, domain) = (self.contacts().pop()?, self.service.address);
+        let (caller, called) = (
+            format!("<sip:+4930555001@{domain}>;tag=c"),
+            format!("<sip:{number}@{domain}>"),
+        );
+        let border = Phone::new(from, "carrier", "", 440);
+        let headers = [("From", caller.as_str()), ("To", called.as_str())];
+        let call_id = border
+            .core
+            .invite_uri(address_of(&contact)?, contact, number, &headers);
+        let call = Call {
+            core: Arc::clone(&border.core),
+            call_id,
+        };
+        let view = call.wait(within, |view| {
+            matches!(view.phase, Phase::Up | Phase::Ended)
+        })?;
+        if view.phase == Phase::Up {
+            let (bye, server) = border.core.in_dialog(call.id(), "BYE")?;
+            border.core.exchange(bye, server, within)?;
         }
+        view.history.last().map(|(_, status)| *status)
+    }
+}
+
+impl Service {
+    fn lock(&self) -> MutexGuard<'_, State> {
+        lock(&self.state)
     }
 
-    fn respond(&self, request: &Message) -> Option<Vec<u8>> {
+    fn respond(&self, request: &Message) -> Option<Message> {
         let method = request.method()?.to_owned();
         let branch = format!("{} {method}", request.branch()?);
         if method == "ACK" {
@@ -176,9 +183,8 @@ impl Carrier {
             }
             _ => answer(request, 200),
         };
-        let bytes = response.bytes();
-        self.lock().responses.insert(branch, bytes.clone());
-        Some(bytes)
+        self.lock().responses.insert(branch, response.clone());
+        Some(response)
     }
 
     fn challenge(&self, request: &Message, status: u16, header: &str) -> Message {
@@ -204,8 +210,8 @@ impl Carrier {
             })
         };
         let hash = |text: String| hex::encode(Md5::digest(text));
-        let password = self.password.lock().unwrap_or_else(PoisonError::into_inner);
-        let secret = hash(format!("{}:{REALM}:{password}", self.user));
+        let Login { name, password } = lock(&self.login).clone();
+        let secret = hash(format!("{name}:{REALM}:{password}"));
         let request = hash(format!("{method}:{}", field("uri")));
         let (nonce, nc, cnonce) = (field("nonce"), field("nc"), field("cnonce"));
         let wanted = hash(format!("{secret}:{nonce}:{nc}:{cnonce}:auth:{request}"));
@@ -256,82 +262,6 @@ impl Carrier {
             .with("Contact", format!("<sip:carrier@{}>", self.address))
             .with_sdp(description(self.address.ip(), 40_000, "sendrecv", 1))
     }
-
-    /// Calls a number of the exchange at the contact registered last, from this address of the
-    /// carrier. Hangs up when it is answered. Returns the final status, `None` without one.
-    pub fn call(&self, from: IpAddr, number: &str, within: Duration) -> Option<u16> {
-        let contact = self.contacts().pop()?;
-        let socket = UdpSocket::bind((from, 0)).ok()?;
-        socket.set_read_timeout(Some(TICK)).ok()?;
-        let own = socket.local_addr().ok()?;
-        let to = address_of(&contact)?;
-        let invite = Message::new(format!("INVITE {contact} SIP/2.0"))
-            .with("Via", format!("SIP/2.0/UDP {own};branch=z9hG4bKi{own}"))
-            .with("Max-Forwards", "70")
-            .with("From", format!("<sip:+4930555001@{}>;tag=c", self.address))
-            .with("To", format!("<sip:{number}@{}>", self.address))
-            .with("Call-ID", format!("in-{own}"))
-            .with("CSeq", "1 INVITE")
-            .with("Contact", format!("<sip:carrier@{own}>"))
-            .with_sdp(description(from, 40_002, "sendrecv", 1));
-        let final_response = exchange(&socket, &invite, to, within)?;
-        let status = final_response.status()?;
-        let in_dialog = |method: &str, number: u32| {
-            let target = final_response
-                .header("Contact")
-                .map_or(contact.clone(), uri_of);
-            Message::new(format!("{method} {target} SIP/2.0"))
-                .with(
-                    "Via",
-                    format!("SIP/2.0/UDP {own};branch=z9hG4bK{method}{own}"),
-                )
-                .with("Max-Forwards", "70")
-                .with("From", invite.header("From").unwrap_or_default())
-                .with("To", final_response.header("To").unwrap_or_default())
-                .with("Call-ID", invite.call_id())
-                .with("CSeq", format!("{number} {method}"))
-        };
-        if status == 200 {
-            socket.send_to(&in_dialog("ACK", 1).bytes(), to).ok()?;
-            exchange(&socket, &in_dialog("BYE", 2), to, within)?;
-        }
-        Some(status)
-    }
-}
-
-impl Drop for Carrier {
-    fn drop(&mut self) {
-        self.stop();
-    }
-}
-
-/// Sends a request, repeats it until there is a response, and waits for the final one.
-fn exchange(
-    socket: &UdpSocket,
-    request: &Message,
-    to: SocketAddr,
-    within: Duration,
-) -> Option<Message> {
-    let until = Instant::now() + within;
-    let (mut again, mut heard) = (Instant::now(), false);
-    let mut buffer = vec![0u8; 65_535];
-    while Instant::now() < until {
-        if !heard && again <= Instant::now() {
-            socket.send_to(&request.bytes(), to).ok()?;
-            again = Instant::now() + AGAIN;
-        }
-        let Ok((length, _)) = socket.recv_from(&mut buffer) else {
-            continue;
-        };
-        let response = buffer.get(..length).and_then(Message::parse);
-        let response = response.filter(|response| response.cseq() == request.cseq());
-        match response.as_ref().and_then(Message::status) {
-            Some(100..=199) => heard = true,
-            Some(_) => return response,
-            None => {}
-        }
-    }
-    None
 }
 
 /// A response with the headers that are copied from the request (RFC 3261 §8.2.6).

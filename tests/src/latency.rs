@@ -1,0 +1,15 @@
+//! Latency bounds, which only an idle machine can judge.
+
+use std::time::Duration;
+
+/// Prints a latency. The bound is enforced only with `STROWGER_LATENCY=1`, which `make test-long PART=load` sets when it
+/// runs these tests one at a time against the release build. `.config/nextest.toml` lists their modules.
+#[track_caller]
+pub fn record(what: &str, measured: Duration, bound: Duration) {
+    println!("{what}: {measured:.0?}");
+    let is_enforced = std::env::var_os("STROWGER_LATENCY").is_some();
+    assert!(
+        !is_enforced || measured <= bound,
+        "{what}: {measured:?} exceeds {bound:?}"
+    );
+}

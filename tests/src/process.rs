@@ -1,0 +1,160 @@
+//! The launcher: every daemon and helper program that a test starts in the background is a [`Process`].
+
+use std::cell::Cell;
+use std::io::{BufRead, BufReader, Read};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use crate::poll::{DEADLINE, eventually, within_time};
+use crate::programs;
+
+thread_local! {
+    static HAS_PRODUCTION_LEASES: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Nodes that this thread starts from now on detect silent peers as quickly as in production. Call it first in a test
+/// whose subject is failure detection. Otherwise debug builds stretch their leases, so that a starved node keeps its calls.
+pub fn use_production_leases() {
+    HAS_PRODUCTION_LEASES.set(true);
+}
+
+/// A running program. It is killed when dropped, and terminated if the test process dies.
+pub struct Process {
+    child: Child,
+    /// Its stdout and stderr.
+    lines: Mutex<Receiver<String>>,
+}
+
+impl Process {
+    /// Starts `command` with its arguments and environment.
+    pub fn spawn(command: &Command) -> Self {
+        let mut wrapped = wrap(&["setpriv", "--pdeathsig", "TERM"], command);
+        if !HAS_PRODUCTION_LEASES.get() {
+            wrapped.env("STROWGER_STRETCH_LEASES", "1");
+        }
+        wrapped
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let mut child = wrapped.spawn().expect("setpriv is installed");
+        let (sender, lines) = channel();
+        forward(child.stdout.take().expect("piped above"), sender.clone());
+        forward(child.stderr.take().expect("piped above"), sender);
+        Self {
+            child,
+            lines: Mutex::new(lines),
+        }
+    }
+
+    /// Reads its output until `parse` accepts a line.
+    ///
+    /// # Panics
+    /// If it exits first, or at the [`DEADLINE`].
+    pub fn wait_for_line<T>(&self, what: &str, parse: impl Fn(&str) -> Option<T>) -> T {
+        let lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
+        let (deadline, mut seen) = (Instant::now() + DEADLINE, Vec::new());
+        while let Ok(line) = lines.recv_timeout(deadline.saturating_duration_since(Instant::now()))
+        {
+            if let Some(found) = parse(&line) {
+                return found;
+            }
+            seen.push(line);
+        }
+        panic!("{what}: the program printed only {seen:#?}")
+    }
+
+    /// Waits for the ready line of `strowgerd run`.
+    pub fn wait_ready(&self, node: u64) {
+        let ready = format!("ready node={node} ");
+        self.wait_for_line(&ready, |line| line.starts_with(&ready).then_some(()));
+    }
+
+    /// Its process id. `setpriv` and `ip netns exec` become the program that they start.
+    pub fn pid(&self) -> Pid {
+        Pid::from_raw(self.child.id().cast_signed())
+    }
+
+    /// Sends it a signal.
+    pub fn signal(&self, signal: Signal) {
+        kill(self.pid(), signal).expect("the process exists");
+    }
+
+    /// Its exit status, if it exits within this time.
+    pub fn wait(&mut self, within: Duration) -> Option<ExitStatus> {
+        within_time(within, || self.child.try_wait().expect("our own child"))
+    }
+
+    /// Stops it with SIGTERM, and returns its exit code.
+    pub fn terminate(&mut self) -> Option<i32> {
+        if self.wait(Duration::ZERO).is_none() {
+            self.signal(Signal::SIGTERM);
+        }
+        self.wait(DEADLINE)
+            .expect("SIGTERM stops the program")
+            .code()
+    }
+
+    /// Kills it with SIGKILL, and returns the time of the signal.
+    pub fn kill(&mut self) -> Instant {
+        self.child.kill().expect("our own child");
+        let killed = Instant::now();
+        self.child.wait().expect("our own child");
+        killed
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
+
+fn forward(output: impl Read + Send + 'static, lines: Sender<String>) {
+    std::thread::spawn(move || {
+        for line in BufReader::new(output).lines().map_while(Result::ok) {
+            // Keep draining the pipe even if nobody reads the lines.
+            let _ = lines.send(line);
+        }
+    });
+}
+
+/// Runs a program that is expected to exit by itself. Returns its exit code (124 at the timeout), stdout and stderr.
+pub fn run_to_completion(command: &Command) -> (i32, String, String) {
+    let seconds = (2 * DEADLINE).as_secs().to_string();
+    programs::run(&mut wrap(&["timeout", "--kill-after=5", &seconds], command))
+}
+
+/// `command`, with its environment, as the arguments of `wrapper`.
+pub(crate) fn wrap(wrapper: &[&str], command: &Command) -> Command {
+    let mut wrapped = Command::new(wrapper[0]);
+    wrapped
+        .args(&wrapper[1..])
+        .arg(command.get_program())
+        .args(command.get_args());
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => wrapped.env(name, value),
+            None => wrapped.env_remove(name),
+        };
+    }
+    wrapped
+}
+
+/// Waits until [`is_gone`].
+pub(crate) fn wait_gone(pid: Pid) {
+    eventually(DEADLINE, "the process is gone", || {
+        is_gone(pid).then_some(())
+    });
+}
+
+/// True if a process has released everything: it has been reaped, or is a zombie whose last thread has exited.
+pub fn is_gone(pid: Pid) -> bool {
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+    let threads = std::fs::read_dir(format!("/proc/{pid}/task")).map_or(0, Iterator::count);
+    stat.is_empty() || (stat.contains(") Z ") && threads <= 1)
+}
