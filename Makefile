@@ -3,20 +3,22 @@
 
 SHELL := /bin/bash
 .DEFAULT_GOAL := build
-.PHONY: build demo package test test-long sim sim-bugs decisions chaos soak upgrade bench bench-audio bench-history show
+.PHONY: build install demo package test test-long sim sim-bugs decisions chaos soak upgrade bench bench-audio bench-history show
 .PHONY: lint standalone doc licenses check screenshots fixtures golden fuzz fuzz-api test-build test-install
 
 # Release builds link RocksDB from source, statically; debug builds may use the prebuilt library.
 RUN := packaging/setup.sh run
 DEV := packaging/setup.sh dev
+# Huge pages spare rustc page faults. Only for compiling: the daemon's jemalloc reads this variable too.
+HUGE_PAGES := MALLOC_CONF=thp:always,metadata_thp:always
 OUT := $(or $(CARGO_TARGET_DIR),target)
 # With TUNED=1 the optimised programs are those of the package (packaging/tune.sh): they need less
 # processor time, and take more than twice as long to build.
 package: TUNED ?= 1
 RELEASE = $(abspath $(OUT)/$(if $(TUNED),tuned/)release)
-BUILD = packaging/setup.sh build && $(if $(TUNED),packaging/tune.sh "$(OUT)/tuned",$(RUN) cargo build --locked --release -p strowger-node -p strowger)
+BUILD = packaging/setup.sh build && $(if $(TUNED),packaging/tune.sh "$(OUT)/tuned",$(HUGE_PAGES) $(RUN) cargo build --locked --release -p strowger-node -p strowger)
 # With --workspace, cargo resolves the same features as for the tests, so nothing is compiled twice.
-BUILD_DEBUG := $(DEV) cargo build --locked --workspace --bin strowgerd --bin strowger
+BUILD_DEBUG := $(HUGE_PAGES) $(DEV) cargo build --locked --workspace --bin strowgerd --bin strowger
 TESTS := packaging/run_tests.py --locked
 DEMO_DIR ?= $(or $(XDG_STATE_HOME),$(HOME)/.local/state)/strowger/demo
 
@@ -26,9 +28,14 @@ build:
 	    echo "compiling the programs for the first time (an hour or more on two cores)" >&2
 	$(BUILD)
 
+# Installs both programs into PREFIX/bin, which defaults to /usr/local for root and to ~/.local otherwise.
+PREFIX ?= $(if $(filter 0,$(shell id -u)),/usr/local,$(HOME)/.local)
+install: build
+	install -D -t "$(DESTDIR)$(PREFIX)/bin" "$(RELEASE)/strowgerd" "$(RELEASE)/strowger"
+
 # Three nodes on this machine, phones that call each other, and the console, from a debug build.
 demo:
-	@packaging/setup.sh debug
+	@packaging/setup.sh demo
 	@[ -e "$(OUT)/debug/strowgerd" ] || \
 	    echo "compiling the programs for the first time (about 10 minutes on two cores)" >&2
 	$(BUILD_DEBUG)
@@ -41,8 +48,8 @@ package: build
 
 # Every test of every crate. ONLY=WORD runs the tests with that word in their name, and SUITE=NAME
 # builds only that integration test binary. Most tests wait for phones and timers, so more run at once than
-# there are cores; .config/nextest.toml weights them.
-THREADS ?= $(shell echo $$((2 * $$(nproc) + 2)))
+# there are cores; .config/nextest.toml bounds each kind.
+THREADS ?= $(shell echo $$(($$(nproc) + 10)))
 # Property tests use a fixed seed here; set another to explore.
 test: export PROPTEST_RNG_SEED ?= 1
 test:
@@ -54,7 +61,7 @@ test:
 # Compiles what `make test` runs.
 test-build:
 	@packaging/setup.sh test
-	$(DEV) cargo test --locked --workspace --tests --no-run
+	$(HUGE_PAGES) $(DEV) cargo test --locked --workspace --tests --no-run
 
 # The slow tests, in parts of under 30 minutes. PART names some of them, and ONLY=WORD selects tests by
 # module or name. A test joins a part through the reason of its #[ignore] attribute.
@@ -73,8 +80,11 @@ test-long-core test-long-sim: test-long-%:
 	    --test-threads $(THREADS) $(OF_PART)
 
 # Unoptimised, the test phones would need more CPU than the cluster.
+test-long-load: export STROWGER_LATENCY = 1
 test-long-load: test-long-%:
 	$(BUILD)
+	$(if $(ONLY),,NEXTEST_PROFILE=latency STROWGER_BIN_DIR="$(RELEASE)" \
+	    $(RUN) $(TESTS) --release --workspace --test exchange --no-capture)
 	STROWGER_BIN_DIR="$(RELEASE)" $(RUN) $(TESTS) --release --workspace --test exchange --no-capture $(OF_PART)
 
 # Installs HEAD with `cargo install --git`, deletes the sources and places a call. It compiles everything, even RocksDB.
@@ -187,7 +197,7 @@ bench-audio:
 lint:
 	@packaging/setup.sh debug
 	$(DEV) cargo fmt --all --check
-	$(DEV) cargo clippy --locked --workspace --all-targets -- -D warnings
+	$(HUGE_PAGES) $(DEV) cargo clippy --locked --workspace --all-targets -- -D warnings
 	packaging/lint/scripts.sh
 
 # Each installable package compiles by itself, as for `cargo install`. A workspace build unifies

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs cargo-nextest, and ends with the tests that were skipped, flaky or failed.
+"""Runs cargo-nextest, and ends with the slowest tests and those that were skipped or failed.
 
 The reason of an `#[ignore]` attribute is the make command that runs the test, and `--ignored-by`
 selects by it. All other arguments go to `cargo nextest run`.
@@ -8,6 +8,7 @@ selects by it. All other arguments go to `cargo nextest run`.
 import argparse
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -31,17 +32,17 @@ def ignored_tests(only: str) -> dict[str, list[str]]:
 
 
 def summary(junit: Path, skips: Path) -> list[str]:
-    """One line for each test that did not simply pass, then the totals."""
+    """The slowest tests, those that did not pass, and the totals."""
     skipped = {line.split()[1].rstrip(":"): line for line in skips.read_text().splitlines()}
-    lines: dict[str, list[str]] = {"skipped": [], "flaky": [], "failed": []}
+    lines: dict[str, list[str]] = {"skipped": [], "failed": []}
     passed = 0
+    seconds: list[tuple[float, str]] = []
     for case in ElementTree.parse(junit).iter("testcase"):
         name, results = case.attrib["name"], {child.tag for child in case}
+        seconds.append((float(case.get("time", 0)), name))
         skip = skipped.pop(name, None)
         if results & {"failure", "error"}:
             lines["failed"].append(f"FAILED {name}")
-        elif results & {"flakyFailure", "flakyError"}:
-            lines["flaky"].append(f"FLAKY {name}: passed only on retry")
         elif skip:
             lines["skipped"].append(skip)
         elif "skipped" not in results:
@@ -50,19 +51,40 @@ def summary(junit: Path, skips: Path) -> list[str]:
     lines["skipped"] += skipped.values()
     counts = ", ".join(f"{len(names)} {kind}" for kind, names in lines.items())
     named = [line for names in lines.values() for line in sorted(names)]
-    return [*named, f"tests: {passed} passed, {counts}"]
+    slowest = [f"SLOWEST {time:5.1f} s {name}" for time, name in sorted(seconds, reverse=True)[:10]]
+    return [*slowest, *named, f"tests: {passed} passed, {counts}"]
+
+
+def user_namespace() -> list[str]:
+    """A command prefix with which a user who is not root can give each test its own network.
+
+    Without it those tests take turns on the machine's loopback addresses.
+    """
+    if os.geteuid() == 0:
+        return []
+    prefix = ["unshare", "--map-current-user", "--keep-caps"]
+    probe = subprocess.run([*prefix, "unshare", "--net", "true"], capture_output=True, check=False)
+    return prefix if probe.returncode == 0 else []
 
 
 def run(arguments: list[str]) -> int:
-    """Runs nextest, and prints the summary. `STROWGER_TEST_SUMMARY` names a file for a copy."""
+    """Runs nextest, and prints the summary.
+
+    `STROWGER_TEST_SUMMARY` names a file for a copy, and `STROWGER_JUNIT` one for every test's time.
+    """
     with tempfile.TemporaryDirectory() as directory:
         junit, skips, config = (Path(directory, name) for name in ("junit", "skips", "tool.toml"))
         skips.touch()
         profile = os.environ.get("NEXTEST_PROFILE", "default")
         config.write_text(f"[profile.{profile}.junit]\npath = '{junit}'\n")
         command = ["cargo", "nextest", "run", f"--tool-config-file=summary:{config}", *arguments]
-        status = subprocess.call(command, env={**os.environ, "STROWGER_SKIPPED": str(skips)})
+        # Debian leaves `ip` and `nft` off an ordinary user's PATH.
+        path = f"{os.environ['PATH']}:/usr/sbin"
+        environment = {**os.environ, "PATH": path, "STROWGER_SKIPPED": str(skips)}
+        status = subprocess.call([*user_namespace(), *command], env=environment)
         if junit.exists():
+            if report := os.environ.get("STROWGER_JUNIT"):
+                shutil.copy(junit, report)
             text = "\n".join(summary(junit, skips))
             print(text)
             if copy := os.environ.get("STROWGER_TEST_SUMMARY"):

@@ -3,6 +3,7 @@
 #
 #   packaging/setup.sh build         what a release build needs: packages, toolchain, RocksDB from source
 #   packaging/setup.sh debug         what a debug build needs: the same, with a prebuilt RocksDB if possible
+#   packaging/setup.sh demo          the same, and what the quickstart uses: text-to-speech and fax
 #   packaging/setup.sh test          the same, cargo-nextest, the phones the tests use, and a voice
 #   packaging/setup.sh bench         a release build, those phones, packet capture, and rtpengine to compare with
 #   packaging/setup.sh package       what a build needs, and what reads the programs' libraries
@@ -42,9 +43,10 @@ export PATH=$PATH:$cache/tools/cargo-nextest/bin:$cache/tools/cargo-deny/bin
 
 build_packages=(g++ make cmake libclang-dev ccache)
 package_packages=(dpkg-dev)
+demo_packages=(espeak-ng libspandsp-dev ghostscript)
 test_packages=(
-    sip-tester baresip-core curl espeak-ng iproute2 nftables procps python3 "${package_packages[@]}"
-    libspandsp-dev ghostscript libtiff-tools poppler-utils
+    sip-tester baresip-core curl iproute2 nftables procps python3 "${package_packages[@]}" "${demo_packages[@]}"
+    libtiff-tools poppler-utils
     oathtool tinyproxy-bin certbot pebble openssl python3-aiosmtpd python3-oauthlib
 )
 bench_packages=(sqlite3 tshark)
@@ -457,10 +459,11 @@ prepare_profdata() {
 }
 
 case ${1:-} in
-build | debug | test | bench | package)
+build | debug | demo | test | bench | package)
     need_packages "the build" "${build_packages[@]}"
     [ "$1" != package ] || need_packages "the package" "${package_packages[@]}"
-    [[ $1 = @(build|debug|package) ]] || need_packages "the tests" "${test_packages[@]}"
+    [ "$1" != demo ] || need_packages "the demo" "${demo_packages[@]}"
+    [[ $1 = @(build|debug|demo|package) ]] || need_packages "the tests" "${test_packages[@]}"
     if [ "$1" = bench ]; then
         need_packages "measuring" "${bench_packages[@]}"
         prepare_rtpengine || say "there is no rtpengine to compare with; measuring without it"
@@ -468,7 +471,7 @@ build | debug | test | bench | package)
     choose_toolchain
     [ "$1" != test ] || need_cargo_tool cargo-nextest 0.9.132
     if [ -z "${ROCKSDB_LIB_DIR:-}" ]; then
-        if [[ $1 = @(debug|test) ]]; then prepare_debug_rocksdb; else prepare_rocksdb; fi
+        if [[ $1 = @(debug|demo|test) ]]; then prepare_debug_rocksdb; else prepare_rocksdb; fi
     fi
     ;;
 licenses)
@@ -606,7 +609,7 @@ run | dev)
     exec "$@"
     ;;
 *)
-    fail "usage: packaging/setup.sh build | debug | test | bench | package | tuning | machines" \
+    fail "usage: packaging/setup.sh build | debug | demo | test | bench | package | tuning | machines" \
         "| transfers | browser | axe | turn | databases | s3 | licenses | apt PACKAGE ... | run COMMAND ... | dev COMMAND ..."
     ;;
 esac
