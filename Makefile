@@ -47,9 +47,9 @@ package: build
 	packaging/package.sh "$(RELEASE)" "$(OUT)/package"
 
 # Every test of every crate. ONLY=WORD runs the tests with that word in their name, and SUITE=NAME
-# builds only that integration test binary. Most tests wait for phones and timers, so more run at once than
-# there are cores; .config/nextest.toml bounds each kind.
-THREADS ?= $(shell echo $$(($$(nproc) + 10)))
+# builds only that integration test binary. THREADS counts the slots of .config/nextest.toml; it stops growing at
+# eight cores to bound the clusters' memory.
+THREADS ?= $(shell echo $$((7 * ($$(nproc) < 8 ? $$(nproc) : 8))))
 # Property tests use a fixed seed here; set another to explore.
 test: export PROPTEST_RNG_SEED ?= 1
 test:
@@ -84,7 +84,7 @@ test-long-load: export STROWGER_LATENCY = 1
 test-long-load: test-long-%:
 	$(BUILD)
 	$(if $(ONLY),,NEXTEST_PROFILE=latency STROWGER_BIN_DIR="$(RELEASE)" \
-	    $(RUN) $(TESTS) --release --workspace --test exchange --no-capture)
+	    $(DEV) $(TESTS) --workspace --tests --no-capture)
 	STROWGER_BIN_DIR="$(RELEASE)" $(RUN) $(TESTS) --release --workspace --test exchange --no-capture $(OF_PART)
 
 # Installs HEAD with `cargo install --git`, deletes the sources and places a call. It compiles everything, even RocksDB.

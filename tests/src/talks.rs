@@ -89,11 +89,11 @@ impl Talks {
     /// How long each end heard nothing, in ms. Checks that each end hears the other now.
     pub fn gaps(&self) -> Vec<f64> {
         let heard = |end: &Call| {
-            let counts = end.audio().counts();
-            assert!(end.view().ended.is_none(), "{:?}", end.view());
-            let last = counts.last.expect("heard before");
-            let view = end.view();
-            assert!(last.elapsed() < HEARD, "{} is heard no more", view.peer);
+            let counts = eventually(DEADLINE, &format!("audio from {}", end.view().peer), || {
+                assert!(end.view().ended.is_none(), "{:?}", end.view());
+                let counts = end.audio().counts();
+                (counts.last?.elapsed() < HEARD).then_some(counts)
+            });
             counts.gap_max.as_secs_f64() * 1_000.0
         };
         self.ends.iter().map(heard).collect()

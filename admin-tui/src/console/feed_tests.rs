@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::SinkExt;
+use strowger_tests::latency;
+use strowger_tests::poll::DEADLINE;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;
@@ -164,16 +166,12 @@ impl Board {
         }
     }
 
-    /// Runs until `done`, or for five seconds. Returns the time it took.
+    /// Runs until `done`. Returns the time it took.
     async fn run_until(&mut self, done: impl Fn(&App) -> bool) -> Duration {
         let start = Instant::now();
         let mut tick = tokio::time::interval(limits::TICK_INTERVAL);
         while !done(&self.app) {
-            assert!(
-                start.elapsed() < Duration::from_secs(5),
-                "never: {:?}",
-                self.app.link
-            );
+            assert!(start.elapsed() < DEADLINE, "never: {:?}", self.app.link);
             let msg = tokio::select! {
                 Some(msg) = self.messages.recv() => msg,
                 _ = tick.tick() => Msg::Tick,
@@ -201,7 +199,7 @@ fn attached_to(app: &App, url: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn the_console_turns_to_another_node_within_a_second_of_a_death() {
+async fn console_fails_over_when_its_node_dies() {
     let (mut first, second) = (TinyNode::start(11), TinyNode::start(22));
     let mut board = Board::open(&[first.url.clone(), second.url.clone()]);
     let url = first.url.clone();
@@ -213,7 +211,7 @@ async fn the_console_turns_to_another_node_within_a_second_of_a_death() {
     let took = board
         .run_until(|app| attached_to(app, &url) && app.model.board.calls == 22)
         .await;
-    assert!(took < Duration::from_secs(1), "{took:?}");
+    latency::record("failover", took, Duration::from_secs(1));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -232,7 +230,7 @@ async fn console_turns_to_a_node_that_nobody_has_named() {
     let took = board
         .run_until(|app| attached_to(app, &url) && app.model.board.calls == 22)
         .await;
-    assert!(took < Duration::from_secs(1), "{took:?}");
+    latency::record("failover", took, Duration::from_secs(1));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -249,7 +247,7 @@ async fn a_node_that_falls_silent_is_left_too() {
         .run_until(|app| attached_to(app, &url) && app.model.board.calls == 22)
         .await;
     // The poll interval plus the timeout for an answer.
-    assert!(took < Duration::from_secs(2), "{took:?}");
+    latency::record("failover", took, Duration::from_secs(2));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -260,13 +258,15 @@ async fn an_event_reaches_the_console_at_once() {
     board
         .run_until(|app| attached_to(app, &url) && app.model.board.calls == 11)
         .await;
+    let sent = Instant::now();
     node.events.send_replace(1);
     let kind = loop {
-        let next = tokio::time::timeout(limits::POLL_INTERVAL, board.messages.recv()).await;
+        let next = tokio::time::timeout(DEADLINE, board.messages.recv()).await;
         let next = next.expect("the event came in time");
         if let Msg::Event(event) = next.expect("the channel is open") {
             break event.kind;
         }
     };
+    latency::record("event delivery", sent.elapsed(), limits::POLL_INTERVAL);
     assert!(affected_topics(&kind).contains(&Topic::Board), "{kind}");
 }

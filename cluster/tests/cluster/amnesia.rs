@@ -185,7 +185,8 @@ fn node_returns_after_all_its_peers_were_replaced() {
         let mut fresh = common::joiner(nodes[1].cluster());
         fresh.open(|_| {});
         nodes.push(fresh);
-        let all = || common::voters(nodes[1].cluster()) == 4;
+        // The removal below is judged from node 4's view, which is empty until it has the log.
+        let all = || [1, 3].map(|node| common::voters(nodes[node].cluster())) == [4; 2];
         wait("the new one votes", all);
         let number = nodes[gone].cluster().node();
         // A leader that removes itself may be disconnected before it has answered, and one that

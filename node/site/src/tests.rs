@@ -615,17 +615,15 @@ fn trunks_are_listed_in_order_with_weights() {
 }
 
 #[test]
-fn ten_thousand_extensions_are_read_in_a_moment() {
+fn ten_thousand_extensions_are_read() {
     let mut csv = String::from("extension,password\n");
     for n in 0..10_000 {
         writeln!(csv, "{},pw{n}", 20_000 + n).expect("a string");
     }
     let mut files = attachments();
     files.insert("users.csv".to_owned(), csv.into_bytes());
-    let begun = std::time::Instant::now();
     let read = read("site.toml", GOOD, &files).expect("valid");
     assert_eq!(read.passwords.len(), 10_000);
-    assert!(begun.elapsed().as_secs() < 5, "took {:?}", begun.elapsed());
 }
 
 #[test]

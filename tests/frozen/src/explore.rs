@@ -13,8 +13,8 @@ const DEPTH_MAX: usize = 48;
 /// Written in a description for a part that was not examined.
 const UNKNOWN: &str = "…";
 
-/// openraft refuses a voter without a node, so the key in this struct's `nodes` repeats the voter in its `configs`.
-const MEMBERSHIP: &str = "Membership";
+/// The fields of a Raft membership. openraft refuses a voter without a node, so the key in `nodes` repeats the voter.
+const MEMBERSHIP: &[&str] = &["configs", "nodes"];
 
 type Variants = &'static [&'static str];
 
@@ -48,8 +48,8 @@ pub struct Trace {
     made: u64,
     /// The next number repeats the last one. See [`MEMBERSHIP`].
     repeats: bool,
-    /// The struct that was begun last.
-    owner: &'static str,
+    /// The fields of the struct that was begun last.
+    owner: Variants,
     /// While a sample is made: the variant of the outermost enum.
     sample: Option<u32>,
     /// While a sample is made without any optional value.
@@ -382,7 +382,7 @@ impl<'de> Deserializer<'de> for Maker<'_> {
         fields: Variants,
         visitor: V,
     ) -> Result<V::Value, Error> {
-        self.0.owner = name;
+        self.0.owner = fields;
         let (value, parts) = Parts::read(self.0, fields.len(), visitor)?;
         self.0.note_struct(name, named(fields, &parts));
         Ok(value)

@@ -541,13 +541,10 @@ impl Core {
                     self.handle_invite_response(record, &response, status);
                 }
             }
-            "BYE" if status >= 200 => {
-                if let Some(record) = state.calls.get_mut(&call_id) {
-                    record.farewell = None;
-                }
-            }
             _ if status >= 200 => {
-                if let Some(branch) = response.branch() {
+                let record = state.calls.get_mut(&call_id).filter(|_| method == "BYE");
+                let ends_hangup = record.is_some_and(|record| record.farewell.take().is_some());
+                if let Some(branch) = response.branch().filter(|_| !ends_hangup) {
                     state.answers.insert(branch, response);
                 }
             }

@@ -12,8 +12,8 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use super::apart::answers;
 
 /// A cluster whose trunks are `trunks`, with a route to the one named `telco`, and a phone at 1001.
-pub(super) fn start(trunks: &str) -> (Cluster, Phone) {
-    let cluster = Cluster::single_with("carrier.toml", |folder| {
+pub(super) fn start(nodes: u8, trunks: &str) -> (Cluster, Phone) {
+    let cluster = Cluster::sized_with(nodes, "carrier.toml", |folder| {
         let path = folder.join("carrier.toml");
         let site = std::fs::read_to_string(&path).expect("the site is there");
         let head = site.split("[[trunk]]").next().unwrap_or_default();
@@ -134,6 +134,7 @@ impl Server {
 #[test]
 fn requests_follow_the_carrier_within_the_trunks_addresses() {
     let (mut cluster, phone) = start(
+        3,
         "[[trunk]]\nname = 'telco'\ndestinations = ['sip:127.0.0.50:5070']\nsources = ['127.0.0.48/29']\nqualify_s = 0\n",
     );
     let (a, b, service) = (Server::at(50), Server::at(51), cluster.service(0));
@@ -207,7 +208,7 @@ fn accounts_at_one_carrier_stay_apart_and_invites_expire() {
         let did = format!("[[number]]\nnumber = '+{user}'\ntarget = 'extension:1001'\n");
         account(name, user, "sip:127.0.0.50:5070") + "qualify_s = 0\n" + &did
     });
-    let (cluster, phone) = start(&trunks.concat());
+    let (cluster, phone) = start(1, &trunks.concat());
     phone.set_policy(strowger_tests::phone::Policy::Answer {
         after: 4 * DEADLINE,
         talk: None,
@@ -248,7 +249,7 @@ fn lost_connection_registers_again_and_failures_name_their_cause() {
         + "qualify_s = 0\n"
         + &account("secure", "co2", "sips:127.0.0.51:5071")
         + "qualify_s = 1\n";
-    let (cluster, phone) = start(&trunks);
+    let (cluster, phone) = start(1, &trunks);
     let tls = TcpListener::bind("127.0.0.51:5071").expect("the address is free");
     std::thread::spawn(move || {
         for mut stream in tls.incoming().flatten() {

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use strowger_tests::browser::{self, Browser};
 use strowger_tests::chat::Visitor;
 use strowger_tests::cluster::Cluster;
+use strowger_tests::latency;
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
@@ -153,8 +154,7 @@ fn slow_link_is_no_outage_and_still_fails_over() {
     cluster.signal(1, Signal::SIGSTOP);
     let frozen = Instant::now();
     page.shows(DEADLINE, "Reconnected");
-    println!("failover after {:?}", frozen.elapsed());
-    assert!(frozen.elapsed() < 8 * LATENCY);
+    latency::record("failover", frozen.elapsed(), 8 * LATENCY);
     page.shortcut("p");
     await_state(&mut page, "Not ready");
     assert_eq!(

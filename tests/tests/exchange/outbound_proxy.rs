@@ -66,7 +66,7 @@ fn calls_across_a_node_kill(transport: &str) {
         return;
     };
     let proxy = format!("outbound_proxy = 'sip:127.0.0.41;transport={transport}'\nqualify_s = 1\n");
-    let (mut cluster, phone) = start(&(account("telco", "co1", "sip:telco.invalid") + &proxy));
+    let (mut cluster, phone) = start(3, &(account("telco", "co1", "sip:telco.invalid") + &proxy));
     let pjsip =
         std::fs::read_to_string(fixture("machines/registrar.conf")).expect("the repository has it");
     let files = [

@@ -210,7 +210,7 @@ fn no_keystream_is_used_twice() {
             receive: false,
             ..media
         };
-        let mut sent = 0;
+        let (mut sent, mut is_same_stream) = (0, false);
         // As joined, on hold, with a new key of the phone, and behind a time without encryption.
         for (media, keys) in [
             (media, Some(own)),
@@ -226,9 +226,10 @@ fn no_keystream_is_used_twice() {
                 .expect("configures");
             engine.stats(leg).expect("carried out");
             if keys.is_none() {
+                is_same_stream = false;
                 continue;
             }
-            if sent > 0 {
+            if std::mem::replace(&mut is_same_stream, true) {
                 // The last number from before the change must stay used.
                 plain.raw(0, &[99; 160]);
                 sent += 1;
