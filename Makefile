@@ -49,7 +49,7 @@ package: build
 # Every test of every crate. ONLY=WORD runs the tests with that word in their name, and SUITE=NAME
 # builds only that integration test binary. THREADS counts the slots of .config/nextest.toml; it stops growing at
 # eight cores to bound the clusters' memory.
-THREADS ?= $(shell echo $$((7 * ($$(nproc) < 8 ? $$(nproc) : 8))))
+THREADS ?= $(shell echo $$((6 * ($$(nproc) < 8 ? $$(nproc) : 8))))
 # Property tests use a fixed seed here; set another to explore.
 test: export PROPTEST_RNG_SEED ?= 1
 test:

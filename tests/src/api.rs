@@ -9,8 +9,12 @@ use tokio_tungstenite::tungstenite::stream::MaybeTlsStream;
 use tokio_tungstenite::tungstenite::{Error as SocketError, Message, WebSocket};
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
-/// Longest time for a request, far more than loopback needs.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+use crate::poll::DEADLINE;
+
+/// Long enough for a report on a busy machine, and short enough to try again before the deadline.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(DEADLINE.as_secs() / 2);
+/// The timeout of a connection attempt or health check, which tests use to skip a frozen or vanished node.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// One node's interface.
 #[derive(Clone)]
@@ -53,6 +57,7 @@ impl Api {
         let agent = ureq::Agent::config_builder()
             .tls_config(tls)
             .timeout_global(Some(timeout))
+            .timeout_connect(Some(PROBE_TIMEOUT))
             .http_status_as_error(false)
             .build()
             .into();
@@ -86,12 +91,12 @@ impl Api {
     /// # Errors
     /// The transport's error if there was no response.
     pub fn get(&self, path: &str) -> Result<Answer, String> {
-        let response = self
-            .agent
-            .get(format!("{}{path}", self.base))
-            .header("authorization", format!("Bearer {}", self.token))
-            .call();
-        answer(response)
+        let mut request = self.agent.get(format!("{}{path}", self.base));
+        if path.starts_with("/health/") {
+            request = request.config().timeout_global(Some(PROBE_TIMEOUT)).build();
+        }
+        let bearer = format!("Bearer {}", self.token);
+        answer(request.header("authorization", bearer).call())
     }
 
     /// The body of `GET path`, which may be binary.

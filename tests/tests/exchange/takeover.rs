@@ -264,13 +264,7 @@ fn a_node_is_taken_out_of_service_under_calls_and_comes_back() {
 #[test]
 fn callers_of_a_drained_address_reach_its_new_holder() {
     const CALLS: u32 = 360;
-    let cluster = Cluster::start_with("crowd.toml", |folder| {
-        // On a slow machine callers come faster than they are served, and none may find the trunk full.
-        let file = folder.join("crowd.toml");
-        let text = std::fs::read_to_string(&file).expect("the folder is ours");
-        let text = text.replace("channels = 100", &format!("channels = {}", 2 * CALLS));
-        std::fs::write(&file, text).expect("the folder is ours");
-    });
+    let cluster = Cluster::start("crowd.toml");
     let service = cluster.service(0);
     // A carrier is not challenged. SIPp takes the new holder's challenge, after one of the old
     // holder, for a refusal.
@@ -278,8 +272,10 @@ fn callers_of_a_drained_address_reach_its_new_holder() {
         .to(service, "4008")
         .rows([String::from("+4930111222;100")])
         .calls(CALLS, 40)
+        // On a slow machine the rate falls, so that no call is shed as overload.
+        .together(12)
         .short_messages()
-        .timeout(Duration::from_secs(90))
+        .timeout(3 * DEADLINE)
         .start();
     for turn in 1..=2 {
         eventually(DEADLINE, "callers go on coming", || {

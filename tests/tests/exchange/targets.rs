@@ -40,6 +40,7 @@ fn await_mail(mailbox: &Receiver<Vec<String>>, subject: &str) {
 }
 
 #[test]
+#[ignore = "make test-long PART=scenarios"]
 fn breaches_lead_to_their_calls_and_a_canary_rolls_back_across_a_failover() {
     let mut mailbox = None;
     let mut cluster = Cluster::sample_with_history(3, || {
