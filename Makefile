@@ -37,7 +37,7 @@ install: build
 demo:
 	@packaging/setup.sh demo
 	@[ -e "$(OUT)/debug/strowgerd" ] || \
-	    echo "compiling the programs for the first time (about 10 minutes on two cores)" >&2
+	    echo "compiling the programs for the first time (about 11 minutes on two cores)" >&2
 	$(BUILD_DEBUG)
 	$(OUT)/debug/strowgerd demo --dir "$(DEMO_DIR)" $(DEMO_ARGS)
 

@@ -71,7 +71,7 @@ fn instant_of(time: SystemTime) -> Instant {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::poll::eventually;
+    use crate::poll::{DEADLINE, eventually};
 
     #[test]
     fn a_datagram_that_is_read_late_has_the_time_of_its_arrival() {
@@ -80,7 +80,7 @@ mod tests {
         note_times(&socket);
         let unread = Duration::from_millis(100);
         // The kernel begins to note times a moment after the first socket has asked for it.
-        eventually(Duration::from_secs(10), "the wait is not counted", || {
+        eventually(DEADLINE, "the wait is not counted", || {
             let sent = Instant::now();
             socket.send_to(b"sound", own).expect("loopback takes it");
             std::thread::sleep(unread);

@@ -1,6 +1,8 @@
 //! Latency bounds, which only an idle machine can judge.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
+
+use crate::poll::{DEADLINE, eventually};
 
 /// Prints a latency. The bound is enforced only with `STROWGER_LATENCY=1`, which `make test-long PART=load` sets when it
 /// runs these tests one at a time against the release build. `.config/nextest.toml` lists their modules.
@@ -12,4 +14,13 @@ pub fn record(what: &str, measured: Duration, bound: Duration) {
         !is_enforced || measured <= bound,
         "{what}: {measured:?} exceeds {bound:?}"
     );
+}
+
+/// Waits until `probe` yields a value, and [`record`]s how long that took.
+#[track_caller]
+pub fn measure<T>(bound: Duration, what: &str, probe: impl FnMut() -> Option<T>) -> T {
+    let began = Instant::now();
+    let value = eventually(DEADLINE, what, probe);
+    record(what, began.elapsed(), bound);
+    value
 }

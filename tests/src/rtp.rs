@@ -554,7 +554,7 @@ fn hear(samples: Vec<i16>, now: Instant, state: &mut Shared) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::poll::eventually;
+    use crate::poll::{DEADLINE, eventually};
 
     #[test]
     fn two_ends_hear_each_other_and_lose_nothing() {
@@ -562,7 +562,7 @@ mod tests {
         let (a, b) = (Audio::start(address, 440), Audio::start(address, 620));
         a.set_remote(Some((address, b.port()).into()));
         b.set_remote(Some((address, a.port()).into()));
-        eventually(Duration::from_secs(3), "both hear the other", || {
+        eventually(DEADLINE, "both hear the other", || {
             (a.hears(620) && b.hears(440)).then_some(())
         });
         a.dial("42#");
@@ -587,7 +587,7 @@ mod tests {
             one.agree(&other.description("sendrecv", 2));
             one.set_remote(Some((address, other.port()).into()));
         }
-        eventually(Duration::from_secs(3), "both hear the other", || {
+        eventually(DEADLINE, "both hear the other", || {
             (a.hears(620) && b.hears(440)).then_some(())
         });
         for counts in [a.counts(), b.counts()] {
@@ -610,7 +610,7 @@ mod tests {
                 .expect("loopback takes packets");
         };
         let received = |count: u64| {
-            eventually(Duration::from_secs(2), "the packet arrives", || {
+            eventually(DEADLINE, "the packet arrives", || {
                 (audio.counts().received == count).then_some(())
             });
         };
@@ -641,7 +641,7 @@ mod tests {
             peer.send_to(&packet, (address, audio.port()))
                 .expect("loopback takes packets");
         }
-        let counts = eventually(Duration::from_secs(2), "five packets arrive", || {
+        let counts = eventually(DEADLINE, "five packets arrive", || {
             Some(audio.counts()).filter(|counts| counts.received == 5)
         });
         assert_eq!((counts.lost, counts.source_changes), (3, 1));

@@ -1,7 +1,6 @@
 //! A node whose copy of the state differs is found and fenced off; the others go on.
 
 use std::path::Path;
-use std::time::Duration;
 
 use rocksdb::{DB, IteratorMode, Options};
 use strowger_tests::cluster::Cluster;
@@ -9,8 +8,6 @@ use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
-/// Hashes are compared every ten seconds.
-const FOUND_OUT: Duration = Duration::from_secs(40);
 /// The key of the queue's figures, without group and table: tenant, kind, name.
 const FIGURES: &[u8] = b"demo\0queue\0main\0";
 
@@ -71,7 +68,7 @@ fn node_whose_state_differs_is_fenced_off_and_others_go_on() {
     // Another call changes the row again, so that the difference appears in the hash.
     call_4008(&cluster, &caller, 0);
     let other = cluster.api(wrong % 3 + 1);
-    let alarm = eventually(FOUND_OUT, "the others raise the alarm", || {
+    let alarm = eventually(DEADLINE, "the others raise the alarm", || {
         let overview = other.get("/v1/overview").ok()?.json;
         let alarms = overview["alarms"].as_array()?.clone();
         alarms.into_iter().find(|alarm| alarm["code"] == "SW0403")

@@ -13,6 +13,7 @@ use serde_json::Value;
 use strowger_tests::apart::machine::Disk;
 use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
 use strowger_tests::apart::{Apart, moving, phones, phones_at, service};
+use strowger_tests::latency;
 use strowger_tests::lone::{Lone, OWN};
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
@@ -42,7 +43,7 @@ fn alarms(cluster: &Apart, asked: u8) -> Vec<Value> {
 }
 
 fn alarm(cluster: &Apart, asked: u8, code: &str) -> String {
-    eventually(TOLD, code, || {
+    latency::measure(TOLD, code, || {
         let alarms = alarms(cluster, asked);
         let alarm = alarms.into_iter().find(|alarm| alarm["code"] == code)?;
         Some(alarm["what"].as_str()?.to_owned())
@@ -65,7 +66,7 @@ fn registered(at: u8, user: &str) -> Phone {
 /// answered.
 fn calls(phone: &Phone, at: u8, to: &str) -> Result<strowger_tests::phone::Call, Option<u16>> {
     let call = phone.call(moving(at), to);
-    if call.answered(TOLD) {
+    if call.answered(DEADLINE) {
         return Ok(call);
     }
     Err(call.view().status)
@@ -125,7 +126,7 @@ fn node_without_rights_gives_up_its_addresses_and_says_why() {
     });
     println!("{}", alarm(&cluster, other, "SW0120"));
     let began = Instant::now();
-    eventually(TOLD, "others serve every address", || {
+    latency::measure(TOLD, "others serve every address", || {
         let held = (1..=3).all(|at| {
             let holder = holder(&cluster, other, at);
             holder.is_some_and(|holder| {
@@ -135,7 +136,7 @@ fn node_without_rights_gives_up_its_addresses_and_says_why() {
         held.then_some(())
     });
     println!("others have its addresses after {:?}", began.elapsed());
-    eventually(TOLD, "the node itself says why it has none", || {
+    latency::measure(TOLD, "the node itself says why it has none", || {
         let ready = cluster.api(victim).get("/health/ready").ok()?;
         assert_eq!(ready.status, 503, "{}", ready.text);
         ready.text.contains("CAP_NET_ADMIN").then_some(())
@@ -158,7 +159,7 @@ fn node_without_rights_gives_up_its_addresses_and_says_why() {
     cluster.end(victim);
     cluster.run(victim);
     cluster.wait_at_home();
-    eventually(TOLD, "no alarm is left", || {
+    latency::measure(TOLD, "no alarm is left", || {
         alarms(&cluster, other).is_empty().then_some(())
     });
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -247,7 +248,7 @@ fn a_full_disk_drains_its_node_and_room_brings_it_back() {
     cluster.move_data(victim, &folder.join("data"));
     cluster.run(victim);
     cluster.wait_at_home();
-    let at = eventually(TOLD, "each node holds an address", || {
+    let at = latency::measure(TOLD, "each node holds an address", || {
         (1..=3).find(|at| holder(&cluster, other, *at) == Some(victim))
     });
     let (caller, _called) = (registered(at, "1001"), registered(at, "1002"));
@@ -258,7 +259,7 @@ fn a_full_disk_drains_its_node_and_room_brings_it_back() {
     assert_eq!(holder(&cluster, other, at), Some(victim), "it is only told");
     // The disk is filled so fast that the store may fail before the node can report it: then the
     // node ends.
-    let told = eventually(TOLD, "the others say what is wrong", || {
+    let told = latency::measure(TOLD, "the others say what is wrong", || {
         disk.fill();
         let alarms = alarms(&cluster, other);
         let codes = ["SW0126", "SW0614"];
@@ -267,7 +268,7 @@ fn a_full_disk_drains_its_node_and_room_brings_it_back() {
             .find(|alarm| codes.iter().any(|code| alarm["code"] == *code))
     });
     println!("{}", told["what"]);
-    eventually(TOLD, "the others have its addresses", || {
+    latency::measure(TOLD, "the others have its addresses", || {
         let new = holder(&cluster, other, at)?;
         (new != victim).then_some(())
     });
@@ -311,7 +312,7 @@ fn nodes_on_full_disk_keep_calls_and_recover_with_room() {
     let (caller, _called) = (registered(1, "1001"), registered(2, "1002"));
     let talking = calls(&caller, 1, "1002").expect("answered");
 
-    eventually(TOLD, "the exchange says that it takes nothing new", || {
+    latency::measure(TOLD, "the exchange says that it takes nothing new", || {
         disk.fill();
         let alarms = alarms(&cluster, 1);
         let said = |what: &str| what.contains("new calls") && what.contains("are rejected");
@@ -364,7 +365,7 @@ fn a_log_moved_away_is_opened_anew_and_commands_need_no_flags() {
     let moved = log.with_extension("old");
     std::fs::rename(&log, &moved).expect("moved");
     cluster.hang_up(2);
-    eventually(TOLD, "the log is there again", || {
+    latency::measure(TOLD, "the log is there again", || {
         let text = std::fs::read_to_string(&log).ok()?;
         text.contains("log file reopened").then_some(())
     });
@@ -441,14 +442,14 @@ fn the_next_command_after_init_and_run_works_without_flags() {
     let (code, _, err) = site_at("192.0.2.50");
     assert_eq!(code, 0, "{err}");
     let doctor = || machine.run("strowger", &["doctor"]);
-    eventually(TOLD, "all is well", || (doctor().0 == 0).then_some(()));
+    latency::measure(TOLD, "all is well", || (doctor().0 == 0).then_some(()));
     machine.ip("link set lan down");
-    eventually(TOLD, "the doctor says that its interface is down", || {
+    latency::measure(TOLD, "the doctor says that its interface is down", || {
         let (code, out, _) = doctor();
         (code == 1 && out.contains("interface")).then_some(())
     });
     machine.ip("link set lan up");
-    eventually(TOLD, "all is well again", || {
+    latency::measure(TOLD, "all is well again", || {
         (doctor().0 == 0).then_some(())
     });
 }

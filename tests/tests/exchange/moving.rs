@@ -13,6 +13,7 @@ use strowger_tests::apart::{Apart, moving, phones};
 use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::behind::Behind;
 use strowger_tests::cluster::{MUSIC_HZ, node_number};
+use strowger_tests::latency;
 use strowger_tests::phone::message::response_to;
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
@@ -127,7 +128,7 @@ fn address_moves_to_another_machine_unnoticed_by_phones() {
     assert_ne!(new, victim);
 
     println!("the machine of the dead daemon loses the address by itself");
-    let lost = eventually(EXPIRED, "the address is gone there", || {
+    let lost = latency::measure(EXPIRED, "the address is gone there", || {
         let addresses = cluster.addresses(victim);
         (!addresses.contains(&moving(at).ip())).then_some(addresses)
     });

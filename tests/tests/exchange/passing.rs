@@ -2,7 +2,6 @@
 //! they are at.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use serde_json::Value;
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
@@ -231,7 +230,7 @@ fn parked_caller_is_taken_up_by_dialling_the_place() {
     assert_eq!((code, out.trim()), (0, "parked at 701"), "{err}");
     taker.ended(DEADLINE).expect("it is let go at once");
     hears(&call, MUSIC_HZ, "parked by command");
-    let back = colleague.incoming(1, Duration::from_secs(20));
+    let back = colleague.incoming(1, DEADLINE);
     let back = back.expect("the caller comes back to the phone that was let go");
     assert_eq!(back.view().phase, Phase::Ringing);
     back.answer();

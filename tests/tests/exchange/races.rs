@@ -196,7 +196,9 @@ fn an_agent_is_told_whose_call_it_is_before_he_hears_the_caller() {
         .wait(DEADLINE, |_| offer.audio().hears(SALES_HZ))
         .expect("the agent is told whose call it is");
     call.hang_up();
-    let ended = offer.ended(Duration::from_secs(2)).expect("at once");
+    let ended = latency::measure(Duration::from_secs(2), "the offer ends", || {
+        offer.ended(Duration::ZERO)
+    });
     assert!(ended.ended_by_peer);
     let records = eventually(DEADLINE, "the records are there", || {
         records_of(&api, "5550001").filter(|rows| rows.len() == 3)

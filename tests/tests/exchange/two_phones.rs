@@ -33,7 +33,7 @@ fn the_record(cluster: &Cluster, from: &str) -> Value {
     };
     let mut found = Vec::new();
     for api in cluster.apis() {
-        let rows = eventually(
+        let rows = latency::measure(
             RECORD_MAX,
             &format!("the record is at {}", api.base()),
             || api.cdrs().map(fitting).filter(|rows| !rows.is_empty()),
@@ -210,7 +210,7 @@ fn every_way_a_call_between_phones_can_go() {
 
     println!("one record for each call");
     let wanted = ["busy", "abandoned", "answered"];
-    eventually(RECORD_MAX, "each call has its record", || {
+    latency::measure(RECORD_MAX, "each call has its record", || {
         let rows = cluster.api(1).cdrs()?;
         let to_b: Vec<&Value> = rows
             .iter()
@@ -264,7 +264,7 @@ fn a_phone_that_unregisters_or_moves_is_found_where_it_is() {
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(480));
     // One that was silent before has two.
     latency::record("unavailable", began.elapsed(), Duration::from_secs(2));
-    eventually(RECORD_MAX, "the record names the number", || {
+    latency::measure(RECORD_MAX, "the record names the number", || {
         let rows = cluster.api(2).cdrs()?;
         let mut wrong = rows.iter().map(|row| &row["not_forwarded"][0]);
         wrong.any(|one| one["to"] == "9999").then_some(())

@@ -19,7 +19,7 @@ use strowger_tests::apart::site::{Site, Takeover, passwords};
 use strowger_tests::apart::{Apart, moving};
 use strowger_tests::cluster::node_number;
 use strowger_tests::dice::Dice;
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::programs;
 
 use self::campaign::Campaign;
@@ -28,8 +28,6 @@ use self::chats::Chats;
 use crate::chaos::checks::Checks;
 use crate::chaos::load::{self, Load};
 
-/// If something takes longer than this, even on a busy machine, it counts as not happening.
-const PATIENCE: Duration = Duration::from_secs(30);
 const NODES: u8 = 3;
 /// Two service addresses for each node.
 const ADDRESSES: u8 = 6;
@@ -99,7 +97,7 @@ fn upgrade(extent: &Extent, old: &Path) {
         return;
     };
     // Earlier programs never play music whose file arrives after the caller.
-    eventually(PATIENCE, "every node has greeting and music", || {
+    eventually(DEADLINE, "every node has greeting and music", || {
         let mut nodes = cluster.numbers();
         nodes.all(|node| cluster.sounds(node) == 2).then_some(())
     });
@@ -140,7 +138,7 @@ fn upgrade(extent: &Extent, old: &Path) {
         }
     }
     let after = level_of_sources();
-    eventually(PATIENCE, "the level every node reads is in force", || {
+    eventually(DEADLINE, "the level every node reads is in force", || {
         (level(&run.cluster) == after).then_some(())
     });
     println!("feature level {before} before, {after} after");
@@ -175,7 +173,7 @@ impl Upgrade {
         self.cluster.run(node);
         assert_eq!(self.cluster.program(node), program_in(new));
         let api = self.cluster.api(node);
-        eventually(PATIENCE, "the node has caught up", || {
+        eventually(DEADLINE, "the node has caught up", || {
             let rows = api.list("/v1/nodes")?;
             let own = rows
                 .iter()
@@ -184,7 +182,7 @@ impl Upgrade {
         });
         self.listen(STAGES[2]);
         self.command(&["node", "undrain", &name]);
-        eventually(PATIENCE, "every node is up", || {
+        eventually(DEADLINE, "every node is up", || {
             let rows = self.cluster.any_api().list("/v1/nodes")?;
             rows.iter().all(|row| row["state"] == "up").then_some(())
         });
@@ -239,7 +237,7 @@ impl Upgrade {
         let mut wrong = self.load.come_and_go();
         wrong.extend(self.centre.look(&self.cluster));
         let served = || (self.load.served().len() >= before + self.served).then_some(());
-        if within_time(PATIENCE, served).is_none() {
+        if within_time(DEADLINE, served).is_none() {
             wrong.push("the queue serves nobody".to_owned());
         }
         let find = || wrong;
@@ -311,7 +309,7 @@ impl Upgrade {
 /// Checks that every node has its share of the work again, and all have the same state.
 fn even(cluster: &Apart, centre: &Centre) {
     eventually(
-        PATIENCE,
+        DEADLINE,
         "every node has its share of the addresses",
         || {
             let rows = cluster.any_api().list("/v1/nodes")?;
@@ -322,7 +320,7 @@ fn even(cluster: &Apart, centre: &Centre) {
         },
     );
     centre.register(cluster);
-    eventually(PATIENCE, "every node has the same state", || {
+    eventually(DEADLINE, "every node has the same state", || {
         let rows = cluster.any_api().list("/v1/nodes")?;
         let first = rows.first()?;
         let same = |name: &str| rows.iter().all(|row| row[name] == first[name]);
@@ -372,7 +370,7 @@ fn calls_of(cluster: &Apart, node: u8) -> Option<u64> {
 
 /// The feature level in force.
 fn level(cluster: &Apart) -> u64 {
-    eventually(PATIENCE, "a node tells the level", || {
+    eventually(DEADLINE, "a node tells the level", || {
         let answer = cluster.any_api().get("/v1/cluster").ok()?;
         answer.json["feature_level"].as_u64()
     })

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use strowger_tests::cluster::MUSIC_HZ;
+use strowger_tests::latency;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 
@@ -208,7 +209,8 @@ pub(super) fn supervisor_hears_agent_soon(house: &House) {
     let id = house.call_of("1521");
     // Now one packet shows that the agent is heard.
     call.audio().set_muted(true);
-    let is_soon = (0..TRIES).any(|tries| {
+    let mut best = Duration::MAX;
+    for tries in 0..TRIES {
         let asked = Instant::now();
         house.command(&["call", "listen", &id, "--at", "1522"]);
         let ear = supervisor.incoming(tries, DEADLINE);
@@ -216,7 +218,6 @@ pub(super) fn supervisor_hears_agent_soon(house: &House) {
         ear.audio().watch_for(FIRST_HZ);
         let heard = eventually(DEADLINE, "the agent is heard", || ear.audio().watched_at());
         let after = heard - asked;
-        println!("a supervisor hears the agent after {after:?}");
         ear.hang_up();
         let since = format!("{id} at 1522 since ");
         eventually(DEADLINE, "the audit trail has the end", || {
@@ -226,9 +227,12 @@ pub(super) fn supervisor_hears_agent_soon(house: &House) {
             });
             (ended.count() > tries).then_some(())
         });
-        after <= HEARD_MAX
-    });
-    assert!(is_soon, "not once within {HEARD_MAX:?}");
+        best = best.min(after);
+        if best <= HEARD_MAX {
+            break;
+        }
+    }
+    latency::record("a supervisor hears the agent", best, HEARD_MAX);
     call.audio().set_muted(false);
     ends(&call, &own);
 }

@@ -8,9 +8,7 @@ use serde_json::Value;
 use strowger_tests::apart::site::{Site, secret};
 use strowger_tests::apart::{Apart, moving, phones_at};
 use strowger_tests::phone::{Phone, Policy};
-use strowger_tests::poll::{eventually, within_time};
-
-use super::PATIENCE;
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
 
 /// Undialled leads at the start of a stage: enough to outlast it.
 const BACKLOG: usize = 20;
@@ -87,15 +85,13 @@ impl Campaign {
         std::fs::write(&file, format!("number\n{}\n", added.join("\n"))).expect("writable");
         let (code, _, err) = cluster.command(&["task", "import", "offer", &file.to_string_lossy()]);
         assert_eq!(code, 0, "{err}");
-        let next = self.carrier.incoming(dialled, PATIENCE);
+        let next = self.carrier.incoming(dialled, DEADLINE);
         assert!(next.is_some(), "the dialer stalled: {}", status(cluster));
     }
 
     /// Works off the list, and asserts that every lead was dialled once and reached an agent.
     pub fn finish(self, cluster: &Apart) {
-        within_time(3 * PATIENCE, || {
-            (status(cluster)["left"] == 0).then_some(())
-        });
+        within_time(DEADLINE, || (status(cluster)["left"] == 0).then_some(()));
         let calls = self.carrier.calls();
         let mut dialled: Vec<String> = calls
             .iter()
@@ -114,7 +110,7 @@ impl Campaign {
 }
 
 fn status(cluster: &Apart) -> Value {
-    eventually(PATIENCE, "a node shows the campaign", || {
+    eventually(DEADLINE, "a node shows the campaign", || {
         let response = cluster.any_api().get("/v1/campaigns/offer").ok()?;
         (response.status == 200).then_some(response.json)
     })

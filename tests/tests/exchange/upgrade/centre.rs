@@ -8,9 +8,8 @@ use serde_json::{Value, json};
 use strowger_tests::apart::{Apart, phones_at};
 use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::phone::{Call, Phone};
-use strowger_tests::poll::{eventually, within_time};
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
 
-use super::PATIENCE;
 use crate::chaos::load::AGENT_HZ;
 
 /// The number of the queue without agents.
@@ -54,7 +53,7 @@ fn phone(user: &str, server: SocketAddr) -> Phone {
 /// Dials a feature code. Returns an error, if any.
 fn dial(phone: &Phone, server: SocketAddr, code: &str) -> Option<String> {
     let call = phone.call(server, code);
-    let done = call.answered(PATIENCE) && call.ended(PATIENCE).is_some_and(|v| v.ended_by_peer);
+    let done = call.answered(DEADLINE) && call.ended(DEADLINE).is_some_and(|v| v.ended_by_peer);
     (!done).then(|| format!("{code} by way of {server}: {:?}", call.view()))
 }
 
@@ -73,7 +72,7 @@ impl Centre {
             let from = format!("77{n:03}");
             let phone = Phone::new(address(), &from, "", 440);
             let call = phone.call(servers[n % servers.len()], WAITED_FOR);
-            assert!(call.answered(PATIENCE), "{:?}", call.view());
+            assert!(call.answered(DEADLINE), "{:?}", call.view());
             Waiter {
                 from,
                 call,
@@ -82,7 +81,7 @@ impl Centre {
             }
         });
         let waiters = waiters.collect();
-        let steady = eventually(PATIENCE, "the agents are where they should be", || {
+        let steady = eventually(DEADLINE, "the agents are where they should be", || {
             let rows = steady(cluster, 1)?;
             let states: Vec<&str> = rows
                 .iter()
@@ -110,14 +109,14 @@ impl Centre {
         }
         for waiter in &self.waiters {
             let music = || waiter.call.audio().hears(MUSIC_HZ).then_some(());
-            if within_time(PATIENCE, music).is_none() {
+            if within_time(DEADLINE, music).is_none() {
                 wrong.push(format!("no music: {:?}", waiter.call.view()));
             }
         }
         for node in cluster.numbers() {
             let places: Vec<&str> = self.waiters.iter().map(|one| one.from.as_str()).collect();
             let mut seen = None;
-            let kept = within_time(PATIENCE, || {
+            let kept = within_time(DEADLINE, || {
                 seen = Some((places_at(cluster, node)?, steady(cluster, node)?));
                 let (places_now, steady_now) = seen.as_ref()?;
                 (*places_now == places && *steady_now == self.steady).then_some(())
@@ -162,8 +161,8 @@ impl Centre {
         let mut before = None;
         for waiter in &self.waiters {
             let served = || waiter.call.audio().watched_at();
-            let at = within_time(PATIENCE, served);
-            if at.is_none() || at < before || waiter.call.ended(PATIENCE).is_none() {
+            let at = within_time(DEADLINE, served);
+            if at.is_none() || at < before || waiter.call.ended(DEADLINE).is_none() {
                 let view = waiter.call.view();
                 wrong.push(format!("{} was not served in turn: {view:?}", waiter.from));
             }
@@ -224,7 +223,7 @@ fn command(cluster: &Apart, node: u8, kind: &str) -> Option<String> {
 
 /// Checks that every node shows the agent in this state. Returns an error, if any.
 fn is_everywhere(cluster: &Apart, agent: &str, state: &str) -> Option<String> {
-    let everywhere = within_time(PATIENCE, || {
+    let everywhere = within_time(DEADLINE, || {
         let mut nodes = cluster.numbers();
         let said = nodes.all(|node| {
             let rows = cluster.api(node).list("/v1/agents").unwrap_or_default();

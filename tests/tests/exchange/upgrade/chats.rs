@@ -10,9 +10,8 @@ use strowger_tests::apart::Apart;
 use strowger_tests::apart::site::Site;
 use strowger_tests::api::Api;
 use strowger_tests::chat::Visitor;
-use strowger_tests::poll::eventually;
+use strowger_tests::poll::{DEADLINE, eventually};
 
-use super::PATIENCE;
 use crate::chaos::load::agents_device;
 
 /// One on each node, and as many as an agent handles at once.
@@ -74,7 +73,7 @@ impl Chats {
     /// Waits for a whole round that starts after now.
     pub fn assert_progress(&self) {
         let before = self.rounds.load(Ordering::Relaxed);
-        eventually(PATIENCE, "the chats continue", || {
+        eventually(DEADLINE, "the chats continue", || {
             (self.rounds.load(Ordering::Relaxed) > before + 1).then_some(())
         });
     }
@@ -94,7 +93,7 @@ impl Chats {
             assert_eq!(texts(&visitor.messages), sent, "{path} at its visitor");
             for node in cluster.numbers() {
                 let api = cluster.api(node);
-                let stored = eventually(PATIENCE, "the node has the last reply", || {
+                let stored = eventually(DEADLINE, "the node has the last reply", || {
                     transcript(&api, &path).filter(|all| all.iter().any(is_last))
                 });
                 assert_eq!(texts(&stored), sent, "{path} on node {node}");
@@ -115,7 +114,7 @@ fn exchange(nodes: &[Api], visitor: &mut Visitor, round: usize) {
     let [question, reply] = texts_of_round(round);
     let mut rotation = nodes.iter().cycle().skip(round);
     let frame = json!({"type": "message", "id": question, "text": question});
-    eventually(PATIENCE, &question, || {
+    eventually(DEADLINE, &question, || {
         let is_acknowledged = visitor.request(&frame).as_deref() == Some("ack");
         if !is_acknowledged {
             visitor.connect(rotation.next()?.base());
@@ -124,7 +123,7 @@ fn exchange(nodes: &[Api], visitor: &mut Visitor, round: usize) {
     });
     let path = format!("{}/messages", visitor.path());
     let body = json!({"id": reply, "text": reply});
-    eventually(PATIENCE, &reply, || {
+    eventually(DEADLINE, &reply, || {
         let response = rotation.next()?.post(&path, &body).ok()?;
         (response.status < 300).then_some(())
     });
