@@ -239,6 +239,9 @@ pub const DECLARING: Duration = Duration::from_millis(250);
 /// Time limit for the reconnect that distinguishes certain death from suspicion.
 pub const DEATH_PROBE_TIMEOUT: Duration = Duration::from_millis(200);
 
+/// After an inconclusive probe, a refused connection still confirms the crash for this long.
+pub const DEATH_CONFIRM_WINDOW: Duration = Duration::from_secs(2);
+
 /// How often the death watch dials a peer it has no connection to.
 pub const DEATH_REDIAL: Duration = Duration::from_millis(50);
 

@@ -1,7 +1,7 @@
 //! The death watch: a plain TCP connection between each pair of nodes, on the cluster port.
 //!
 //! When a process dies, its kernel closes its connections and refuses new ones; only a firewall's REJECT
-//! does the same. So a node counts as certainly dead if its connection ends or is reset, and an immediate
+//! does the same. So a node counts as certainly dead if its connection ends or is reset, and a prompt
 //! reconnect is refused or answered by another incarnation. Everything else (silence, a reconnect
 //! that hangs) is only suspicion.
 //!
@@ -18,7 +18,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use socket2::{SockRef, TcpKeepalive};
@@ -326,8 +326,20 @@ enum Found {
     Node(SocketAddr, Greeted),
     /// A node with another number answered, or one that refuses us.
     Stranger,
-    /// No answer, or nothing listens there.
+    /// Nothing listens at this address.
+    Refused(SocketAddr),
+    /// No answer.
     Nobody,
+}
+
+/// A connection that ended, after which the probe was inconclusive.
+///
+/// The peer may still have crashed: a busy kernel can close a dead process's listener long after its
+/// connections, and drops a SYN that races with that close.
+struct Unconfirmed {
+    address: SocketAddr,
+    incarnation: IncarnationNumber,
+    since: Instant,
 }
 
 enum Probe {
@@ -351,10 +363,19 @@ impl Watcher {
 
     async fn run(&self, node: NodeNumber) {
         let mut strangers = 0_u32;
+        let mut unconfirmed: Option<Unconfirmed> = None;
         loop {
-            let (address, greeted) = match self.find(node).await {
+            let found = self.find(node).await;
+            if let Found::Refused(address) = found
+                && let Some(lost) = unconfirmed.take()
+                && lost.address == address
+                && lost.since.elapsed() < limits::DEATH_CONFIRM_WINDOW
+            {
+                self.confirm_death(node, lost.incarnation);
+            }
+            let (address, greeted) = match found {
                 Found::Node(address, greeted) => (address, greeted),
-                Found::Nobody => {
+                Found::Refused(_) | Found::Nobody => {
                     strangers = 0;
                     self.peers.mark_suspect(node);
                     tokio::time::sleep(limits::DEATH_REDIAL).await;
@@ -384,7 +405,7 @@ impl Watcher {
             self.transport.allow_redial(node);
             self.peers.mark_alive(node, greeted.ends.peer.incarnation);
             self.peers.set_watched(node, true);
-            self.follow(node, address, greeted).await;
+            unconfirmed = self.follow(node, address, greeted).await;
             self.peers.set_watched(node, false);
         }
     }
@@ -402,6 +423,9 @@ impl Watcher {
             Ok(Ok(greeted)) if self.is(node, &greeted) => Found::Node(address, greeted),
             Ok(Ok(_)) => Found::Stranger,
             Ok(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => Found::Stranger,
+            Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                Found::Refused(address)
+            }
             Ok(Err(_)) | Err(_) => Found::Nobody,
         }
     }
@@ -413,31 +437,43 @@ impl Watcher {
     }
 
     /// Holds the connection to one incarnation of `node` until that is dead or out of reach.
-    async fn follow(&self, node: NodeNumber, address: SocketAddr, mut greeted: Greeted) {
+    async fn follow(
+        &self,
+        node: NodeNumber,
+        address: SocketAddr,
+        mut greeted: Greeted,
+    ) -> Option<Unconfirmed> {
         let incarnation = greeted.ends.peer.incarnation;
         loop {
             greeted.hold(&self.member).await;
             match self.probe(node, address, incarnation).await {
                 Probe::Same(again) => greeted = again,
                 Probe::Gone => {
-                    if self.peers.is_ending.load(Ordering::Relaxed) {
-                        tracing::info!(node, incarnation, "peer shut down");
-                    } else {
-                        tracing::warn!(node, incarnation, "peer crash confirmed");
-                    }
-                    self.transport.drop_connection(node);
-                    self.peers.mark_dead(node, incarnation);
-                    // If the queue is full, unhandled deaths are waiting already; one more adds
-                    // nothing.
-                    let _ = self.deaths.try_send(node);
-                    return;
+                    self.confirm_death(node, incarnation);
+                    return None;
                 }
                 Probe::Unclear => {
                     self.peers.mark_suspect(node);
-                    return;
+                    return Some(Unconfirmed {
+                        address,
+                        incarnation,
+                        since: Instant::now(),
+                    });
                 }
             }
         }
+    }
+
+    fn confirm_death(&self, node: NodeNumber, incarnation: IncarnationNumber) {
+        if self.peers.is_ending.load(Ordering::Relaxed) {
+            tracing::info!(node, incarnation, "peer shut down");
+        } else {
+            tracing::warn!(node, incarnation, "peer crash confirmed");
+        }
+        self.transport.drop_connection(node);
+        self.peers.mark_dead(node, incarnation);
+        // If the queue is full, unhandled deaths are waiting already; one more adds nothing.
+        let _ = self.deaths.try_send(node);
     }
 
     /// Reconnects until the answer is clear. A dying process closes its connections before its
@@ -469,6 +505,7 @@ impl Watcher {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::event::{ClusterEvent, Liveness};
 
     fn member(node: NodeNumber, key: u8) -> WatchIdentity {
         let ours = Greeting {
@@ -550,6 +587,45 @@ mod tests {
         drop(greet(address, &member(2, 1)).await.expect("a member"));
         let told = tokio::time::timeout(Duration::from_secs(20), ended.changed()).await;
         told.expect("in time").expect("the watch runs");
+    }
+
+    #[tokio::test]
+    async fn crash_is_confirmed_if_the_listener_outlives_the_probe() {
+        let any_port = SocketAddr::from(([127, 0, 0, 1], 0));
+        let listener = bind(any_port).expect("binds");
+        let lingering = listener.try_clone().expect("duplicates");
+        let crash = CancellationToken::new();
+        tokio::spawn(serve_watchers(listener, member(1, 1), crash.clone()));
+
+        let identity = Arc::new(crate::identity::new("lab", 2, any_port).expect("valid"));
+        let stop = CancellationToken::new();
+        let transport = Transport::bind(identity, any_port, [].into(), stop.clone());
+        let transport = transport.expect("binds");
+        transport.set_address(1, &lingering.local_addr().expect("bound").to_string());
+        let (events, mut received) = tokio::sync::broadcast::channel(16);
+        let watcher = Watcher {
+            member: member(2, 1),
+            transport,
+            peers: Arc::new(Peers::new(events)),
+            deaths: tokio::sync::mpsc::channel(1).0,
+            silent: tokio::sync::mpsc::channel(1).0,
+        };
+        tokio::spawn(async move { watcher.run(1).await });
+        let mut next =
+            async || match tokio::time::timeout(Duration::from_secs(20), received.recv()).await {
+                Ok(Ok(ClusterEvent::Liveness { liveness, .. })) => liveness,
+                other => panic!("{other:?}"),
+            };
+
+        while next().await != (Liveness::Alive { incarnation: 7 }) {}
+        crash.cancel();
+        assert!(matches!(next().await, Liveness::Suspect { .. }));
+        drop(lingering);
+        let dead = Liveness::Dead {
+            incarnation: 7,
+            certain: true,
+        };
+        assert_eq!(next().await, dead);
     }
 
     #[tokio::test]
