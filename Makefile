@@ -12,14 +12,14 @@ DEV := packaging/setup.sh dev
 # Huge pages spare rustc page faults. Only for compiling: the daemon's jemalloc reads this variable too.
 HUGE_PAGES := MALLOC_CONF=thp:always,metadata_thp:always
 OUT := $(or $(CARGO_TARGET_DIR),target)
-# With TUNED=1 the optimised programs are those of the package (packaging/tune.sh): they need less
+# With TUNED=1 the optimised programs are those of the package (packaging/build/tune.sh): they need less
 # processor time, and take more than twice as long to build.
 package: TUNED ?= 1
 RELEASE = $(abspath $(OUT)/$(if $(TUNED),tuned/)release)
-BUILD = packaging/setup.sh build && $(if $(TUNED),packaging/tune.sh "$(OUT)/tuned",$(HUGE_PAGES) $(RUN) cargo build --locked --release -p strowger-node -p strowger)
+BUILD = packaging/setup.sh build && $(if $(TUNED),packaging/build/tune.sh "$(OUT)/tuned",$(HUGE_PAGES) $(RUN) cargo build --locked --release -p strowger-node -p strowger)
 # With --workspace, cargo resolves the same features as for the tests, so nothing is compiled twice.
 BUILD_DEBUG := $(HUGE_PAGES) $(DEV) cargo build --locked --workspace --bin strowgerd --bin strowger
-TESTS := packaging/run_tests.py --locked
+TESTS := packaging/dev/run_tests.py --locked
 DEMO_DIR ?= $(or $(XDG_STATE_HOME),$(HOME)/.local/state)/strowger/demo
 
 # The daemon and the command line, optimised.
@@ -44,7 +44,7 @@ demo:
 # A Debian package, and a tarball with the same files, in target/package. `make package TUNED=` is quicker.
 package: build
 	@packaging/setup.sh package
-	packaging/package.sh "$(RELEASE)" "$(OUT)/package"
+	packaging/build/package.sh "$(RELEASE)" "$(OUT)/package"
 
 # Every test of every crate. ONLY=WORD runs the tests with that word in their name, and SUITE=NAME
 # builds only that integration test binary. THREADS counts the slots of .config/nextest.toml; it stops growing at
@@ -70,7 +70,7 @@ OF_PART = --ignored-by 'make test-long PART=$*' --only '$(ONLY)'
 test-long:
 	$(if $(filter-out $(PARTS),$(PART)),$(error unknown PART "$(PART)": use $(PARTS)))
 	@packaging/setup.sh test
-	@packaging/test-long.sh '$(ONLY)' $(or $(PART),$(PARTS))
+	@packaging/dev/test-long.sh '$(ONLY)' $(or $(PART),$(PARTS))
 
 test-long-crates test-long-scenarios test-long-failover test-long-providers test-long-browser test-long-interop: test-long-%:
 	$(DEV) $(TESTS) --workspace --tests --test-threads $(THREADS) $(OF_PART)
@@ -96,7 +96,7 @@ test-install:
 FUZZ_S ?= 300
 fuzz:
 	@packaging/setup.sh debug
-	$(DEV) packaging/fuzz.sh "$(OUT)/fuzz" $(FUZZ_S) $(ONLY)
+	$(DEV) packaging/dev/fuzz.sh "$(OUT)/fuzz" $(FUZZ_S) $(ONLY)
 
 # Fuzzes every REST operation with schemathesis, and fails on a 5xx response.
 fuzz-api:
@@ -127,7 +127,7 @@ ifndef FROM
 	@exit 2
 else
 	@packaging/setup.sh build
-	record=$$(packaging/decisions-of.sh "$(FROM)" "$(OUT)" $(SEEDS)) && \
+	record=$$(packaging/dev/decisions-of.sh "$(FROM)" "$(OUT)" $(SEEDS)) && \
 	$(RUN) cargo run --locked --release -p strowger-sim -- --compare "$$record"
 endif
 
@@ -160,7 +160,7 @@ ifndef FROM
 else
 	@packaging/setup.sh test
 	@packaging/setup.sh build
-	from=$$(packaging/programs-of.sh "$(FROM)" "$(OUT)") && \
+	from=$$(packaging/dev/programs-of.sh "$(FROM)" "$(OUT)") && \
 	$(BUILD) && \
 	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \
 	    $(RUN) $(TESTS) --release --workspace --test exchange --no-capture --ignored-by 'make upgrade'
@@ -172,8 +172,8 @@ bench: FROM ?= e448b38f
 bench:
 	@packaging/setup.sh bench
 	@$(if $(filter audio,$(or $(ONLY),audio)),packaging/setup.sh pesq >/dev/null)
-	from=$(if $(FROM),$$(packaging/programs-of.sh "$(FROM)" "$(OUT)")) && \
-	(export STROWGER_COMMIT=$$(packaging/bench-commit.sh) && $(BUILD)) && \
+	from=$(if $(FROM),$$(packaging/dev/programs-of.sh "$(FROM)" "$(OUT)")) && \
+	(export STROWGER_COMMIT=$$(packaging/dev/bench-commit.sh) && $(BUILD)) && \
 	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \
 	    $(RUN) cargo bench --locked --workspace --bench figures \
 	    $(if $(ONLY),-- $(ONLY))
@@ -183,7 +183,7 @@ bench:
 bench-history:
 	@packaging/setup.sh bench
 	@packaging/setup.sh imap
-	from=$(if $(FROM),$$(packaging/programs-of.sh "$(FROM)" "$(OUT)"),"$(abspath $(FROM_DIR))") && $(BUILD) && \
+	from=$(if $(FROM),$$(packaging/dev/programs-of.sh "$(FROM)" "$(OUT)"),"$(abspath $(FROM_DIR))") && $(BUILD) && \
 	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" STORES="$(abspath $(or $(STORES),$(OUT)/history))" \
 	    $(RUN) cargo bench --locked --workspace --bench history
 
@@ -191,14 +191,14 @@ bench-history:
 # target. FROM=COMMIT adds that commit's scores in parentheses.
 bench-audio:
 	@packaging/setup.sh build
-	packaging/bench-audio.sh $(FROM)
+	packaging/dev/bench-audio.sh $(FROM)
 
 # Formatting and lints of Rust; linters and type checkers of the other languages.
 lint:
 	@packaging/setup.sh debug
 	$(DEV) cargo fmt --all --check
 	$(HUGE_PAGES) $(DEV) cargo clippy --locked --workspace --all-targets -- -D warnings
-	packaging/lint/scripts.sh
+	packaging/dev/lint/scripts.sh
 
 # Each installable package compiles by itself, as for `cargo install`. A workspace build unifies
 # features, which hides a missing one.
@@ -213,10 +213,10 @@ doc:
 	RUSTDOCFLAGS="-D warnings" $(DEV) cargo doc --locked --workspace --no-deps --keep-going --quiet
 	$(DEV) cargo test --locked --workspace --doc --quiet
 
-# Every dependency has a licence that packaging/deny.toml allows.
+# Every dependency has a licence that packaging/dev/deny.toml allows.
 licenses:
 	@packaging/setup.sh licenses
-	$(DEV) cargo deny --locked check --config packaging/deny.toml licenses
+	$(DEV) cargo deny --locked check --config packaging/dev/deny.toml licenses
 
 # Everything a change must pass. Never edits a file.
 check: lint standalone doc licenses test
@@ -226,7 +226,7 @@ screenshots:
 	@packaging/setup.sh debug
 	@packaging/setup.sh apt chromium tmux python3-pil python3-pyte fonts-dejavu-core fonts-wqy-microhei
 	$(BUILD_DEBUG)
-	packaging/screenshots.py "$(OUT)/debug" docs/images
+	packaging/dev/screenshots.py "$(OUT)/debug" docs/images
 
 # Records the data and the interface of the released commit FROM in tests/fixtures/FORMAT, where
 # FORMAT is level-N.
@@ -235,7 +235,7 @@ fixtures:
 	    { echo "usage: make fixtures FROM=COMMIT FORMAT=level-N" >&2; exit 2; }
 	@packaging/setup.sh test
 	@packaging/setup.sh build
-	from=$$(packaging/programs-of.sh "$(FROM)" "$(OUT)") && \
+	from=$$(packaging/dev/programs-of.sh "$(FROM)" "$(OUT)") && \
 	FORMAT="$(FORMAT)" STROWGER_BIN_DIR="$$from" \
 	    $(DEV) $(TESTS) --workspace --test exchange --no-capture --ignored-by 'make fixtures'
 

@@ -1,6 +1,6 @@
 //! Embeds the pages of `docs/errors` for `strowger explain`, and the version.
 
-#[path = "../packaging/version.rs"]
+#[path = "../packaging/build/version.rs"]
 mod version;
 
 use std::path::Path;

@@ -1,6 +1,6 @@
 //! Embeds the version and, in a development build, the fingerprint of the open feature level.
 
-#[path = "../packaging/version.rs"]
+#[path = "../packaging/build/version.rs"]
 mod version;
 
 use std::path::Path;

@@ -288,7 +288,7 @@ fetch_rocksdb() (
     [ ! -f "$folder/librocksdb.so" ] || exit 0
     rm -rf "$folder"
     # The other variant brings a jemalloc of its own.
-    "$root/packaging/conda.sh" "$folder/env" "rocksdb=$(rocksdb_version)=*_default" patchelf || exit 1
+    "$root/packaging/build/conda.sh" "$folder/env" "rocksdb=$(rocksdb_version)=*_default" patchelf || exit 1
     library=$folder/env/lib/librocksdb-strowger.so
     "$folder/env/bin/patchelf" --set-soname "$library" --output "$library" \
         "$folder/env/lib/librocksdb.so" || exit 1
@@ -340,7 +340,7 @@ need_cargo_tool() {
     local prefix=$cache/tools/$1
     ! command -v "$1" >/dev/null || return 0
     rm -rf "$prefix"
-    "$root/packaging/conda.sh" "$prefix" "$1=$2" && return
+    "$root/packaging/build/conda.sh" "$prefix" "$1=$2" && return
     say "compiling $1 $2 (up to ten minutes on two cores)"
     env -u CARGO_TARGET_DIR cargo install --locked --debug --root "$prefix" "$1@$2" >&2 \
         || fail "cargo could not install $1; see its message above"
@@ -570,13 +570,13 @@ oidc)
     ;;
 whisper)
     prefix=$cache/tools/whisper
-    [ -x "$prefix/bin/whisper-server" ] || "$root/packaging/conda.sh" "$prefix" whisper.cpp=1.8.3 >&2 \
+    [ -x "$prefix/bin/whisper-server" ] || "$root/packaging/build/conda.sh" "$prefix" whisper.cpp=1.8.3 >&2 \
         || fail "whisper.cpp could not be installed from conda-forge"
     if [ ! -f "$prefix/tiny.bin" ]; then
         need_packages "the Whisper model" python3-venv
         /usr/bin/python3 -m venv "$prefix/venv"
         "$prefix/venv/bin/pip" install --quiet --no-compile huggingface_hub numpy safetensors >&2
-        "$prefix/venv/bin/python" "$root/packaging/whisper_model.py" openai/whisper-tiny "$prefix/tiny.part" >&2
+        "$prefix/venv/bin/python" "$root/packaging/dev/whisper_model.py" openai/whisper-tiny "$prefix/tiny.part" >&2
         mv "$prefix/tiny.part" "$prefix/tiny.bin"
     fi
     echo "$prefix"
@@ -588,14 +588,14 @@ prompts)
         /usr/bin/python3 -m venv "$prefix"
         "$prefix/bin/pip" install --quiet --no-compile piper-tts==1.8.0 onnxruntime==1.32.0 soxr==1.2.0 \
             soundfile==0.14.0 pywhispercpp==1.5.1 jiwer==4.0.0 huggingface_hub safetensors >&2
-        "$prefix/bin/python" "$root/packaging/whisper_model.py" openai/whisper-base "$prefix/base.part" >&2
+        "$prefix/bin/python" "$root/packaging/dev/whisper_model.py" openai/whisper-base "$prefix/base.part" >&2
         mv "$prefix/base.part" "$prefix/base.bin"
     fi
     echo "$prefix"
     ;;
 s3)
     prefix=$cache/tools/seaweedfs
-    [ -x "$prefix/bin/weed" ] || "$root/packaging/conda.sh" "$prefix" seaweedfs=4.18 >&2 \
+    [ -x "$prefix/bin/weed" ] || "$root/packaging/build/conda.sh" "$prefix" seaweedfs=4.18 >&2 \
         || fail "SeaweedFS could not be installed from conda-forge"
     echo "$prefix/bin/weed"
     ;;

@@ -28,7 +28,7 @@ PATH=$PATH:/usr/sbin
 
 name=$1 dir=$2
 delay_ms=${DELAY_MS:-20}
-shipped=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../packaging" && pwd)/bird
+shipped=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../packaging" && pwd)/dist/bird
 
 on() { ip netns exec "$name-$1" "${@:2}"; }
 ip_on() { ip -n "$name-$1" "${@:2}"; }

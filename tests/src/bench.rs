@@ -24,7 +24,7 @@ use sha2::{Digest, Sha256};
 /// The commit and the binaries' directory of the baseline build, if there is one.
 pub fn baseline() -> Option<(String, PathBuf)> {
     let directory = PathBuf::from(variable("STROWGER_FROM_DIR")?);
-    // packaging/programs-of.sh names the directory after the commit.
+    // packaging/dev/programs-of.sh names the directory after the commit.
     let commit = format!("{:.8}", directory.file_name()?.to_string_lossy());
     Some((commit, directory))
 }

@@ -36,7 +36,7 @@ mod tests {
 
     #[test]
     fn units_on_the_page_are_those_of_the_package() {
-        let folder = repository().join("packaging/system");
+        let folder = repository().join("packaging/dist/system");
         let names = [
             "strowgerd.service",
             "strowger-backup.service",

@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::io::Write;
 
 /// Reports the running test as skipped; the caller then returns. The test harness counts it as passed, so the reason
-/// goes to the file `STROWGER_SKIPPED`, from which `packaging/run_tests.py` corrects the totals.
+/// goes to the file `STROWGER_SKIPPED`, from which `packaging/dev/run_tests.py` corrects the totals.
 ///
 /// # Panics
 /// With `CI=true`.

@@ -1,4 +1,4 @@
-//! Programs of other projects, as Debian has them. `packaging/unpack.sh` unpacks them; nothing is installed.
+//! Programs of other projects, as Debian has them. `packaging/dev/unpack.sh` unpacks them; nothing is installed.
 //! They run with the libraries beside them, not those of this machine.
 
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ impl Unpacked {
     }
 
     fn get(package: &str, release: Option<&str>) -> Option<Self> {
-        let mut unpack = Command::new(programs::repository().join("packaging/unpack.sh"));
+        let mut unpack = Command::new(programs::repository().join("packaging/dev/unpack.sh"));
         unpack.arg(package).args(release);
         let unpacked = unpack.stderr(Stdio::inherit()).output();
         let unpacked = unpacked.expect("the repository has it");

@@ -14,10 +14,10 @@ pub enum Shell {
 /// The script, independent of the package's files.
 pub fn script(shell: Shell) -> String {
     let packaged = match shell {
-        Shell::Bash => include_str!("../../../packaging/shell/strowger.bash"),
-        Shell::Zsh => include_str!("../../../packaging/shell/_strowger"),
-        Shell::Fish => include_str!("../../../packaging/shell/strowger.fish"),
-        Shell::Engine => include_str!("../../../packaging/shell/complete"),
+        Shell::Bash => include_str!("../../../packaging/dist/shell/strowger.bash"),
+        Shell::Zsh => include_str!("../../../packaging/dist/shell/_strowger"),
+        Shell::Fish => include_str!("../../../packaging/dist/shell/strowger.fish"),
+        Shell::Engine => include_str!("../../../packaging/dist/shell/complete"),
     };
     packaged.replace(
         "/usr/lib/strowger/complete",

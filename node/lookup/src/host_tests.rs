@@ -365,9 +365,9 @@ async fn callers_go_where_the_flow_says_whatever_a_host_does() {
 struct Program(std::process::Child);
 
 impl Program {
-    /// Starts `packaging/sql/NAME` in a folder.
+    /// Starts `packaging/dist/sql/NAME` in a folder.
     fn start(folder: &std::path::Path, name: &str, arguments: &[&str]) -> Self {
-        let scripts = concat!(env!("CARGO_MANIFEST_DIR"), "/../../packaging/sql");
+        let scripts = concat!(env!("CARGO_MANIFEST_DIR"), "/../../packaging/dist/sql");
         let mut python = std::process::Command::new("python3");
         python.current_dir(folder).arg(format!("{scripts}/{name}"));
         Self(python.args(arguments).spawn().expect("tests need python3"))

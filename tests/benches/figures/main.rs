@@ -103,7 +103,7 @@ fn media(text: &mut String) {
 
 fn audio(text: &mut String) {
     let (code, out, err) = run(&mut nested_build(
-        repository().join("packaging/bench-audio.sh"),
+        repository().join("packaging/dev/bench-audio.sh"),
     ));
     assert_eq!(code, 0, "the audio benchmark failed:\n{out}\n{err}");
     let _ = writeln!(text, "## Audio quality\n\n{}\n", out.trim());

@@ -75,7 +75,7 @@ pub(super) fn key(commit: &str, description: &str, hardware: &str) -> String {
 
 /// The last commit of the checkout `root` that could have changed the binaries.
 pub(super) fn measured_commit(root: &Path) -> Option<String> {
-    let script = programs::repository().join("packaging/bench-commit.sh");
+    let script = programs::repository().join("packaging/dev/bench-commit.sh");
     let (code, commit, _) = run(Command::new(script).current_dir(root));
     (code == 0).then(|| commit.trim().to_owned())
 }

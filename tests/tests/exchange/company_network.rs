@@ -205,7 +205,7 @@ fn sql_connector_reads_an_idle_wal_database_on_a_read_only_mount() {
         python3 -c "import sqlite3; c = sqlite3.connect('db/a'); c.executescript('PRAGMA journal_mode=WAL; CREATE TABLE t AS SELECT 4711 AS n'); c.close()"
         printf '[strowger-sql]\nlisten=127.0.0.1:4780\nsecret_file=secret\n[t]\nsqlite=db/a\nquery=SELECT n FROM t WHERE {key}\n' >sql.ini
         unshare -m sh -ec 'mount --bind -o ro db db; "$CONNECTOR" sql.ini t 1'"#;
-    let connector = programs::repository().join("packaging/sql/strowger-sql");
+    let connector = programs::repository().join("packaging/dist/sql/strowger-sql");
     let row = succeed(shell(folder.path(), script).env("CONNECTOR", connector));
     assert!(row.contains("4711"), "{row}");
 }

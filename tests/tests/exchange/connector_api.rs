@@ -52,7 +52,7 @@ fn example_bridge_connects_irc_users() {
     let bridge = format!(
         "'{}' --irc 127.0.0.1:6667 --secret-file bridge.secret {}",
         programs::repository()
-            .join("packaging/irc-bridge.py")
+            .join("packaging/dist/irc-bridge.py")
             .display(),
         cluster.ready().api.join(" ")
     );

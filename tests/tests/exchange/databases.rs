@@ -151,7 +151,7 @@ impl Program {
     fn command(&self, words: &str) -> Command {
         // Debian's Python has the packages for the databases.
         let mut command = Command::new("/usr/bin/python3");
-        command.arg(programs::repository().join("packaging/sql/strowger-sql"));
+        command.arg(programs::repository().join("packaging/dist/sql/strowger-sql"));
         let words = words.replace("/etc/strowger/", &self.folder);
         command.args(words.split_whitespace());
         command

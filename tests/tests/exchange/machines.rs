@@ -105,7 +105,7 @@ impl Operator {
 
 /// The package and the tarball, as `make package` makes them, but not compressed.
 fn packages(folder: &Path) -> [PathBuf; 2] {
-    let mut build = Command::new(programs::repository().join("packaging/package.sh"));
+    let mut build = Command::new(programs::repository().join("packaging/build/package.sh"));
     let build = build.arg(programs::folder()).arg(folder).arg("none");
     let (code, made, err) = programs::run(build);
     assert_eq!(code, 0, "{err}");

@@ -1,4 +1,4 @@
-//! Prometheus watches the exchange with the files of `packaging/monitoring` and the scrape job of
+//! Prometheus watches the exchange with the files of `packaging/dist/monitoring` and the scrape job of
 //! `docs/operators/monitoring.md`.
 
 use std::fs::File;
@@ -61,7 +61,7 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
     };
     let cluster = Cluster::start("customers.toml");
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let files = programs::repository().join("packaging/monitoring");
+    let files = programs::repository().join("packaging/dist/monitoring");
     let promtool = |words: &[&str], input: &str| {
         let given = folder.path().join("input");
         std::fs::write(&given, input).expect("a temporary folder");

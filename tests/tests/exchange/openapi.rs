@@ -15,7 +15,7 @@ use super::apart::hears;
 
 /// Returns the tools' directory. Call it before the test enters its own network namespace.
 fn install() -> String {
-    let script = programs::repository().join("packaging/api-tools.sh");
+    let script = programs::repository().join("packaging/dev/api-tools.sh");
     succeed(&mut Command::new(script))
 }
 

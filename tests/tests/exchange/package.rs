@@ -50,7 +50,7 @@ fn succeeds(command: &mut Command) -> String {
 
 /// Builds the package and the tarball, and unpacks each into a folder of its own.
 fn unpack(folder: &Path) -> [PathBuf; 2] {
-    let mut build = Command::new(repository().join("packaging/package.sh"));
+    let mut build = Command::new(repository().join("packaging/build/package.sh"));
     build.arg(programs::folder()).arg(folder).arg("none");
     let made = succeeds(&mut build);
     let made: Vec<&str> = made.lines().collect();

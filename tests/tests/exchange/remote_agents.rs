@@ -55,7 +55,7 @@ fn certbot(cluster: &Cluster, arguments: &str) -> String {
     );
     command.env(
         "HOOK",
-        programs::repository().join("packaging/certbot-deploy-hook"),
+        programs::repository().join("packaging/dist/certbot-deploy-hook"),
     );
     succeed(command.env("REQUESTS_CA_BUNDLE", "acme.pem"));
     fs::read_to_string(

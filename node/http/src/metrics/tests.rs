@@ -195,8 +195,8 @@ fn alerts_and_dashboard_use_metrics_that_exist() {
     channels::append(&mut exported, &Default::default(), Default::default());
     let exported = named(&exported);
     let files = [
-        include_str!("../../../../packaging/monitoring/alerts.yml"),
-        include_str!("../../../../packaging/monitoring/dashboard.json"),
+        include_str!("../../../../packaging/dist/monitoring/alerts.yml"),
+        include_str!("../../../../packaging/dist/monitoring/dashboard.json"),
         include_str!("../../../../docs/operators/monitoring.md"),
     ];
     for file in files {

@@ -1,6 +1,6 @@
 //! Routed service addresses in the kernel: the address on `lo`, and a host route that the routing daemon announces.
 //!
-//! The route's metric falls with every move of the address, and `packaging/bird/strowger.conf` sends it as the MED.
+//! The route's metric falls with every move of the address, and `packaging/dist/bird/strowger.conf` sends it as the MED.
 //! Its preferred source is the address itself, which ties the announcement to the address's lifetime.
 
 use std::collections::BTreeMap;

@@ -239,7 +239,7 @@ mod tests {
 
     #[test]
     fn settings_of_the_packaged_unit_are_found() {
-        let unit = include_str!("../../../../packaging/system/strowgerd.service");
+        let unit = include_str!("../../../../packaging/dist/system/strowgerd.service");
         let rights = setting(unit, "AmbientCapabilities").expect("the daemon moves addresses");
         assert!(rights.contains("CAP_NET_ADMIN") && rights.contains("CAP_NET_RAW"));
         let limit = setting(unit, "LimitNOFILE").and_then(|limit| limit.parse().ok());

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # Builds the programs with profile-guided optimisation, into TARGET/release.
 #
-#   packaging/tune.sh TARGET
+#   packaging/build/tune.sh TARGET
 #
 # The daemon is compiled twice. The first one counts which way each branch goes while it rehearses the work of an
 # exchange, and the second one is compiled for those ways. Nothing is done if no source has changed since.
 set -euo pipefail
 
-[ $# -eq 1 ] || { echo "usage: packaging/tune.sh TARGET" >&2; exit 2; }
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+[ $# -eq 1 ] || { echo "usage: packaging/build/tune.sh TARGET" >&2; exit 2; }
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 target=$(mkdir -p "$1" && cd "$1" && pwd)
 profile=$target/rehearsal.profdata
 # When the last build that came to its end began.
@@ -22,7 +22,7 @@ cargo() { CARGO_TARGET_DIR=$target packaging/setup.sh run cargo "$@"; }
 compile() {
     # Cargo does not see the option, so it would keep crates that were compiled with the other one.
     cargo clean --quiet --release -p strowger-types -p strowger-port
-    TUNING=$1 RUSTC_WORKSPACE_WRAPPER=$root/packaging/tuned-rustc \
+    TUNING=$1 RUSTC_WORKSPACE_WRAPPER=$root/packaging/build/tuned-rustc \
         cargo build --locked --release -p strowger-node -p strowger "${@:2}"
 }
 
@@ -39,7 +39,7 @@ touch "$tuned.begun"
 say "compiling a daemon that counts (20 to 30 minutes on two cores)"
 compile -Cprofile-generate --bin strowgerd
 say "rehearsing (a minute)"
-LLVM_PROFILE_FILE=$counts/%p.profraw packaging/rehearse.sh "$target/release/strowgerd"
+LLVM_PROFILE_FILE=$counts/%p.profraw packaging/build/rehearse.sh "$target/release/strowgerd"
 # A node that was killed leaves an empty file.
 find "$counts" -name '*.profraw' -size +0 -exec "$merger" merge -o "$profile" {} +
 say "compiling the programs with those counts (15 to 20 minutes)"

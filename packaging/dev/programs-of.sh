@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # Builds the programs of another commit, for an upgrade that starts with them.
 #
-#   packaging/programs-of.sh COMMIT TARGET    prints the folder they are in
+#   packaging/dev/programs-of.sh COMMIT TARGET    prints the folder they are in
 #
 # Built in a worktree below the target folder TARGET, together with whatever that has of their
 # dependencies already. They are kept: asked for again, they are there at once.
 set -euo pipefail
 
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-[ $# -eq 2 ] || { echo "usage: packaging/programs-of.sh COMMIT TARGET" >&2; exit 2; }
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+[ $# -eq 2 ] || { echo "usage: packaging/dev/programs-of.sh COMMIT TARGET" >&2; exit 2; }
 commit=$(git -C "$root" rev-parse --verify --quiet "$1^{commit}") \
     || { echo "upgrade: $1 is no commit of this repository" >&2; exit 3; }
 target=$(mkdir -p "$2" && cd "$2" && pwd)

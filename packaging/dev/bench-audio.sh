@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Runs the PESQ benchmark of the media engine.
 #
-#   packaging/bench-audio.sh [COMMIT]    adds the scores of COMMIT's engine in parentheses
+#   packaging/dev/bench-audio.sh [COMMIT]    adds the scores of COMMIT's engine in parentheses
 set -euo pipefail
 
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 python=$(packaging/setup.sh pesq)
 work=$(mktemp -d)

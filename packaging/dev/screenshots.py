@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Take the screenshots for the documentation from a running demo.
 
-    packaging/screenshots.py PROGRAMS OUT
+    packaging/dev/screenshots.py PROGRAMS OUT
 
 Terminal screens run in tmux and are drawn cell by cell; web pages run in Chromium. No other demo
 may be running.
@@ -179,7 +179,7 @@ def capture_views(programs: Path, scratch: Path, page: Page, out: Path) -> None:
 
 def main() -> None:
     if len(sys.argv) != 3:
-        sys.exit("usage: packaging/screenshots.py PROGRAMS OUT")
+        sys.exit("usage: packaging/dev/screenshots.py PROGRAMS OUT")
     programs, out = Path(sys.argv[1]).resolve(), Path(sys.argv[2])
     out.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory() as scratch:

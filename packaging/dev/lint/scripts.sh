@@ -5,8 +5,8 @@
 # A language's tools are installed when it has a file to check.
 set -euo pipefail
 
-cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-config=packaging/lint
+cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
+config=packaging/dev/lint
 cache=${STROWGER_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/strowger}
 shell=() python=() python_source=() web=() web_source=()
 

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Generates a man page from a Strowger binary's --help output.
 #
-#   packaging/manual.sh PROGRAM SECTION
+#   packaging/build/manual.sh PROGRAM SECTION
 set -euo pipefail
 
-[ $# -eq 2 ] || { echo "usage: packaging/manual.sh PROGRAM SECTION" >&2; exit 2; }
+[ $# -eq 2 ] || { echo "usage: packaging/build/manual.sh PROGRAM SECTION" >&2; exit 2; }
 program=$1
 name=$(basename "$program")
 

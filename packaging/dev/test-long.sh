@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # Runs the parts of `make test-long` that have a matching test, and sums them up.
 #
-#   packaging/test-long.sh WORD PART ...
+#   packaging/dev/test-long.sh WORD PART ...
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 only=$1
 shift
 
-commands=$(packaging/run_tests.py --commands --only "$only")
+commands=$(packaging/dev/run_tests.py --commands --only "$only")
 STROWGER_TEST_SUMMARY=$(mktemp)
 export STROWGER_TEST_SUMMARY
 trap 'rm -f "$STROWGER_TEST_SUMMARY"' EXIT

@@ -1,20 +1,20 @@
 #!/usr/bin/env bash
-# Lets a daemon do the usual work of an exchange for about a minute, for packaging/tune.sh.
+# Lets a daemon do the usual work of an exchange for about a minute, for packaging/build/tune.sh.
 #
-#   packaging/rehearse.sh DAEMON
+#   packaging/build/rehearse.sh DAEMON
 #
 # First the demonstration runs as it comes, with its queues and agents. Then phones register and call, as fast as they
 # can and at a steady rate, and a node dies under 200 calls. The addresses are those of the demonstration, so this runs
 # in a network of its own where the system allows one.
 set -euo pipefail
 
-[ $# -eq 1 ] || { echo "usage: packaging/rehearse.sh DAEMON" >&2; exit 2; }
+[ $# -eq 1 ] || { echo "usage: packaging/build/rehearse.sh DAEMON" >&2; exit 2; }
 if [ -z "${REHEARSES_APART:-}" ] && unshare --map-root-user --net true 2>/dev/null; then
     REHEARSES_APART=1 exec unshare --map-root-user --net "${BASH_SOURCE[0]}" "$1"
 fi
 [ -z "${REHEARSES_APART:-}" ] || PATH=$PATH:/usr/sbin ip link set lo up
 
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 daemon=$(realpath "$1")
 work=$(mktemp -d)
 trap 'kill $(jobs -p) 2>/dev/null; wait; rm -rf "$work"' EXIT

@@ -15,7 +15,7 @@ import tempfile
 from pathlib import Path
 from xml.etree import ElementTree
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 SOURCES = ("actors", "admin-tui", "cluster", "node", "tests")
 IGNORED = re.compile(r'#\[ignore = "([^";]*)[^"]*"\]\s*(?:async )?fn (\w+)')
 

@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
 # Writes the licenses of the libraries that the programs contain, from the sources cargo built them of.
 #
-#   packaging/licenses.sh FOLDER
+#   packaging/build/licenses.sh FOLDER
 #
 # `libraries.txt.gz` lists the libraries, then has every text once with those it belongs to. Rust's own
 # library has a file of its own, `rust-library.html.gz`. A library without a text is an error, unless
 # its license is one whose text is known here.
 set -euo pipefail
 
-[ $# -eq 1 ] || { echo "usage: packaging/licenses.sh FOLDER" >&2; exit 2; }
+[ $# -eq 1 ] || { echo "usage: packaging/build/licenses.sh FOLDER" >&2; exit 2; }
 out=$(cd "$1" && pwd)
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 sources=${CARGO_HOME:-$HOME/.cargo}/registry/src
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -2,8 +2,8 @@
 # Unpacks a package of Debian unstable, or of another release, with its libraries into STROWGER_CACHE, and
 # prints the folder:
 #
-#   packaging/unpack.sh asterisk
-#   packaging/unpack.sh kamailio-tls-modules bookworm
+#   packaging/dev/unpack.sh asterisk
+#   packaging/dev/unpack.sh kamailio-tls-modules bookworm
 #
 # Nothing is installed on this machine. Demonstrations run such programs.
 set -euo pipefail

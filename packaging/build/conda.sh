@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Installs packages from conda-forge into a new environment, with micromamba or conda.
 #
-#   packaging/conda.sh PREFIX SPEC ...
+#   packaging/build/conda.sh PREFIX SPEC ...
 #
 # Exits with 3 if neither program is on the PATH. The installer's output goes to PREFIX.log.
 set -euo pipefail
 
-[ $# -ge 2 ] || { echo "usage: packaging/conda.sh PREFIX SPEC ..." >&2; exit 2; }
+[ $# -ge 2 ] || { echo "usage: packaging/build/conda.sh PREFIX SPEC ..." >&2; exit 2; }
 prefix=$1
 shift
 installer=$(command -v micromamba || command -v conda) || exit 3

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Makes a Debian package, and a tarball with the same files, from built programs.
 #
-#   packaging/package.sh PROGRAMS OUT [COMPRESSION]
+#   packaging/build/package.sh PROGRAMS OUT [COMPRESSION]
 #
 # PROGRAMS is the folder with strowgerd and strowger. Both files go to OUT, and their names to
 # standard output. COMPRESSION is one that dpkg-deb knows, xz unless given. With `none`, for a quick
@@ -9,8 +9,8 @@
 set -euo pipefail
 umask 022
 
-[ $# -ge 2 ] || { echo "usage: packaging/package.sh PROGRAMS OUT [COMPRESSION]" >&2; exit 2; }
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+[ $# -ge 2 ] || { echo "usage: packaging/build/package.sh PROGRAMS OUT [COMPRESSION]" >&2; exit 2; }
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 programs=$(cd "$1" && pwd)
 out=$(mkdir -p "$2" && cd "$2" && pwd)
 compression=${3:-xz}
@@ -36,24 +36,24 @@ install -d "$tree"/{DEBIAN,usr/bin,etc/strowger,var/lib/strowger,var/log/strowge
 for program in strowgerd strowger; do
     strip -o "$tree/usr/bin/$program" "$programs/$program"
 done
-put 644 usr/lib/systemd/system packaging/system/*
-put 755 usr/lib/strowger packaging/shell/complete packaging/deb/prepare packaging/sql/strowger-sql
-put 755 usr/lib/strowger packaging/certbot-deploy-hook
-put 644 usr/share/strowger/bird packaging/bird/*
-put 644 usr/share/bash-completion/completions packaging/shell/strowger.bash
-put 644 usr/share/zsh/vendor-completions packaging/shell/_strowger
-put 644 usr/share/fish/vendor_completions.d packaging/shell/strowger.fish
+put 644 usr/lib/systemd/system packaging/dist/system/*
+put 755 usr/lib/strowger packaging/dist/shell/complete packaging/dist/deb/prepare packaging/dist/sql/strowger-sql
+put 755 usr/lib/strowger packaging/dist/certbot-deploy-hook
+put 644 usr/share/strowger/bird packaging/dist/bird/*
+put 644 usr/share/bash-completion/completions packaging/dist/shell/strowger.bash
+put 644 usr/share/zsh/vendor-completions packaging/dist/shell/_strowger
+put 644 usr/share/fish/vendor_completions.d packaging/dist/shell/strowger.fish
 # Both shells look for a file with the name of the command.
 mv "$tree"/usr/share/bash-completion/completions/strowger{.bash,}
 ln -s strowger "$tree/usr/share/bash-completion/completions/strowgerd"
 ln -s strowger.fish "$tree/usr/share/fish/vendor_completions.d/strowgerd.fish"
 
 install -d "$tree"/usr/share/man/man1 "$tree"/usr/share/man/man8
-packaging/manual.sh "$tree/usr/bin/strowger" 1 | gzip -9n >"$tree/usr/share/man/man1/strowger.1.gz"
-packaging/manual.sh "$tree/usr/bin/strowgerd" 8 | gzip -9n >"$tree/usr/share/man/man8/strowgerd.8.gz"
+packaging/build/manual.sh "$tree/usr/bin/strowger" 1 | gzip -9n >"$tree/usr/share/man/man1/strowger.1.gz"
+packaging/build/manual.sh "$tree/usr/bin/strowgerd" 8 | gzip -9n >"$tree/usr/share/man/man8/strowgerd.8.gz"
 
-put 644 usr/share/doc/strowger packaging/deb/copyright docs/*.md docs/*.toml packaging/monitoring/* \
-    packaging/sql/old-host.py packaging/irc-bridge.py
+put 644 usr/share/doc/strowger packaging/dist/deb/copyright docs/*.md docs/*.toml packaging/dist/monitoring/* \
+    packaging/dist/sql/old-host.py packaging/dist/irc-bridge.py
 for folder in docs/*/; do
     put 644 "usr/share/doc/strowger/$(basename "$folder")" "$folder"*
 done
@@ -64,7 +64,7 @@ strowger ($version) unstable; urgency=medium
 
  -- $maintainer  $(git log -1 --format=%cD 2>/dev/null || date -R)
 END
-packaging/setup.sh run packaging/licenses.sh "$tree/usr/share/doc/strowger"
+packaging/setup.sh run packaging/build/licenses.sh "$tree/usr/share/doc/strowger"
 
 # The libraries that the programs really use, with the versions they need.
 printf 'Source: strowger\n\nPackage: strowger\nArchitecture: any\n' >"$work/debian/control"
@@ -75,7 +75,7 @@ if objdump -p "$tree/usr/bin/strowgerd" | grep 'NEEDED */' >/dev/null; then
 fi
 libraries=$(cd "$work" && dpkg-shlibdeps "${unpackaged[@]}" -O "$tree"/usr/bin/*)
 
-install -m 755 -t "$tree/DEBIAN" packaging/deb/{postinst,prerm,postrm}
+install -m 755 -t "$tree/DEBIAN" packaging/dist/deb/{postinst,prerm,postrm}
 (cd "$tree" && find . -path ./DEBIAN -prune -o -type f -printf '%P\0' | sort -z | xargs -0 md5sum) \
     >"$tree/DEBIAN/md5sums"
 cat >"$tree/DEBIAN/control" <<END

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Builds the fuzz targets with coverage instrumentation, and runs each under libFuzzer.
 #
-#   packaging/fuzz.sh OUT SECONDS [TARGET ...]
+#   packaging/dev/fuzz.sh OUT SECONDS [TARGET ...]
 #
 # The growing corpus stays in OUT. A failing input is saved in tests/fuzz/corpus, where `make test` replays it.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 out=$1 seconds=$2
 shift 2
 [ $# -gt 0 ] || set -- tests/fuzz/corpus/*

@@ -11,9 +11,9 @@ exec 9>"$prefix.lock"
 flock 9
 if [ ! -e "$prefix/installed" ]; then
     rm -rf "$prefix"
-    if ! "$(dirname "$0")/conda.sh" "$prefix" python=3.13 pip; then
+    if ! "$(dirname "$0")/../build/conda.sh" "$prefix" python=3.13 pip; then
         echo "setup: conda-forge is unavailable; using the system's Python" >&2
-        "$(dirname "$0")/setup.sh" apt python3-venv >&2
+        "$(dirname "$0")/../setup.sh" apt python3-venv >&2
         python3 -m venv --clear "$prefix"
     fi
     "$prefix/bin/python" -m pip install --quiet --no-compile "${packages[@]}" >&2
