@@ -11,23 +11,6 @@ use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::programs::{run, strowgerd};
 use strowger_tests::torture;
 
-/// The messages of RFC 4475 §3.1.1, which are unusual but valid.
-const VALID: &[&str] = &[
-    "wsinv",
-    "intmeth",
-    "esc01",
-    "escnull",
-    "esc02",
-    "lwsdisp",
-    "longreq",
-    "dblreq",
-    "semiuri",
-    "transports",
-    "mpart01",
-    "unreason",
-    "noreason",
-];
-
 /// Checks that the program refused: its exit code, and an error line with one of our codes.
 fn assert_refused(what: &str, seen: &(i32, String, String), code: i32) {
     let (got, out, err) = seen;
@@ -53,11 +36,9 @@ fn assert_refused(what: &str, seen: &(i32, String, String), code: i32) {
 }
 
 #[test]
-fn the_torture_messages_of_rfc_4475() {
+fn node_survives_the_torture_messages() {
     let cluster = Cluster::single("basic.toml");
     let server = cluster.service(0);
-    let messages = torture::messages();
-    assert_eq!(messages.len(), 49, "the RFC has 49 messages");
     // The Via headers name hosts that do not exist. Responses go to the source address, at the
     // port that Via gives or implies.
     let socket = UdpSocket::bind("127.0.0.62:5060").expect("the address is free");
@@ -66,9 +47,10 @@ fn the_torture_messages_of_rfc_4475() {
         .expect("a UDP socket");
     let watcher = Phone::new("127.0.0.63".parse().expect("an address"), "watch", "", 440);
     let (mut answers, mut heard) = (Vec::new(), BTreeSet::new());
-    for (name, bytes) in &messages {
+    for case in torture::cases() {
+        let name = case.name;
         socket
-            .send_to(bytes, server)
+            .send_to(&case.bytes, server)
             .expect("loopback takes a datagram");
         let mut statuses = Vec::new();
         let mut buffer = [0u8; 65_535];
@@ -86,7 +68,7 @@ fn the_torture_messages_of_rfc_4475() {
                 break;
             }
         }
-        if VALID.contains(&name.as_str()) {
+        if case.is_parsable() {
             assert!(!statuses.contains(&400), "{name} is valid but got 400");
         }
         assert_eq!(

@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use proptest::prelude::*;
-use std::path::Path;
 use strowger_sip::message::{Message, parse};
 use strowger_sip::sdp;
+use strowger_tests::torture;
 
 /// Inputs of the long proof. `node/media/tests/media/lifecycle/hostile.rs` has the rest of a million: sound, checks of the way and
 /// handshakes.
@@ -27,20 +27,8 @@ const DESCRIPTION: &str = "v=0\r\no=- 1 2 IN IP4 192.0.2.20\r\ns=-\r\nc=IN IP6 2
     m=image 40002 udptl t38\r\na=T38FaxVersion:0\r\na=T38MaxBitRate:14400\r\na=T38FaxMaxDatagram:400\r\n";
 
 fn corpus() -> Vec<Vec<u8>> {
-    corpus_of("tests/torture")
-}
-
-fn corpus_of(folder: &str) -> Vec<Vec<u8>> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
-    let mut files: Vec<_> = std::fs::read_dir(folder)
-        .unwrap()
-        .map(|f| f.unwrap().path())
-        .collect();
-    files.sort();
-    files
-        .into_iter()
-        .map(|path| std::fs::read(path).unwrap())
-        .collect()
+    let cases = torture::cases().into_iter();
+    cases.map(|case| case.bytes).collect()
 }
 
 /// Calls every accessor that the exchange uses on accepted messages; none may panic.
@@ -95,10 +83,9 @@ proptest! {
 
     #[test]
     fn mutated_messages_never_panic(
-        which in 0..49_usize,
+        mut bytes in prop::sample::select(corpus()),
         edits in prop::collection::vec((any::<u16>(), any::<u8>(), any::<u8>()), 1..12),
     ) {
-        let mut bytes = corpus()[which].clone();
         mutate(&mut bytes, &edits);
         match parse(&bytes) {
             Ok(message) => touch(&message),
@@ -119,10 +106,9 @@ proptest! {
     /// An accepted message that is written again must be accepted again, with the same content.
     #[test]
     fn accepted_messages_survive_a_round_trip(
-        which in 0..49_usize,
+        mut bytes in prop::sample::select(corpus()),
         edits in prop::collection::vec((any::<u16>(), any::<u8>(), any::<u8>()), 0..4),
     ) {
-        let mut bytes = corpus()[which].clone();
         mutate(&mut bytes, &edits);
         if let Ok(first) = parse(&bytes) {
             let again = parse(&first.to_bytes());
@@ -156,7 +142,7 @@ fn edits(state: &mut u64) -> Vec<(u16, u8, u8)> {
 #[test]
 #[ignore = "make test-long PART=crates"]
 fn changed_messages_end_nothing_and_leave_nothing() {
-    let messages = [corpus(), corpus_of("tests/torture-ipv6")].concat();
+    let messages = corpus();
     let (mut state, mut before, mut accepted) = (1, 0, 0);
     for place in 0..MESSAGES {
         let mut bytes = messages[place % messages.len()].clone();
@@ -192,21 +178,20 @@ fn changed_messages_end_nothing_and_leave_nothing() {
 /// other parser does not check.
 #[test]
 fn agrees_with_another_parser_on_the_corpus() {
+    /// Errors that leave the meaning clear, which only we accept.
+    const TOLERATED: &[&str] = &["Date in another time zone"];
     let limits = sipx_sip::Limits::datagram();
     let mut differ = Vec::new();
-    for bytes in corpus() {
-        let theirs = sipx_sip::parse_datagram(Bytes::from(bytes.clone()), &limits);
+    for case in torture::cases() {
+        let theirs = sipx_sip::parse_datagram(Bytes::from(case.bytes.clone()), &limits);
         let theirs = theirs.is_ok_and(|message| {
             sipx_sip::validate(&message)
                 .iter()
                 .all(sipx_sip::Finding::is_repairable)
         });
-        let ours = parse(&bytes).is_ok();
-        // We never read Date, so RFC 4475 §3.1.2.12 lets us ignore it.
-        if theirs != ours && !String::from_utf8_lossy(&bytes).contains("baddate") {
-            let call_id = String::from_utf8_lossy(&bytes).into_owned();
-            let name = call_id.lines().next().unwrap_or("").to_owned();
-            differ.push((ours, name));
+        let ours = parse(&case.bytes).is_ok();
+        if theirs != ours && !TOLERATED.contains(&case.name) {
+            differ.push((ours, case.name));
         }
     }
     // We are stricter only where RFC 4475 demands 400 and the other parser leaves the check to
