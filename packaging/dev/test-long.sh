@@ -14,7 +14,8 @@ trap 'rm -f "$STROWGER_TEST_SUMMARY"' EXIT
 
 status=0
 for part in "$@"; do
-    grep -qxF "make test-long PART=$part" <<<"$commands" || continue
+    # Fuzz targets are not tests.
+    [ "$part" = fuzz ] || grep -qxF "make test-long PART=$part" <<<"$commands" || continue
     began=$SECONDS result=passed
     make --no-print-directory "test-long-$part" "ONLY=$only" || { status=1 result=FAILED; }
     echo "part $part: $result in $((SECONDS - began)) s, with its build" >>"$STROWGER_TEST_SUMMARY"

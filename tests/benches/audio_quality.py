@@ -1,6 +1,6 @@
 """Scores the media engine with PESQ on impaired networks, and prints Markdown.
 
-Run it with `make bench-audio`. The exit status is 1 if a score misses its target.
+Run it with `make bench SUITE=audio`. The exit status is 1 if a score misses its target.
 """
 
 import argparse

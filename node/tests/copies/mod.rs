@@ -210,7 +210,10 @@ impl Program {
         for (name, text) in [("sql.ini", config.as_str()), ("own.secret", "geheim\n")] {
             std::fs::write(folder.join(name), text).expect("it is writable");
         }
-        let program = concat!(env!("CARGO_MANIFEST_DIR"), "/../packaging/dist/sql/strowger-sql");
+        let program = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../packaging/dist/sql/strowger-sql"
+        );
         let mut python = Command::new("python3");
         let started = python
             .current_dir(folder)

@@ -1,4 +1,4 @@
-//! Fuzz targets for the parsers that we wrote; `make fuzz` runs them. `corpus/TARGET` holds the
+//! Fuzz targets for the parsers that we wrote; `make test-long PART=fuzz` runs them. `corpus/TARGET` holds the
 //! seeds and every input that once failed, and `make test` replays it.
 //!
 //! Most parsers are included by path: their crates would pull RocksDB and the whole node into the instrumented build.

@@ -315,7 +315,7 @@ fn large_customers(path: &Path, from: u64, dice: &mut Dice) {
 }
 
 #[test]
-#[ignore = "make show D=backup-large; needs 50 GB of disk, or GIGABYTES=N"]
+#[ignore = "make test-long PART=size; needs 50 GB of disk, or GIGABYTES=N"]
 fn gigabytes_are_backed_up_and_restored() {
     let wanted = std::env::var("GIGABYTES").ok();
     let wanted: u64 = wanted.and_then(|text| text.parse().ok()).unwrap_or(10);

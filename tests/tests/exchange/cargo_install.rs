@@ -25,7 +25,7 @@ const BUILD_VARIABLES: [&str; 6] = [
 ];
 
 #[test]
-#[ignore = "make test-install"]
+#[ignore = "make test-long PART=install"]
 fn programs_installed_from_git_carry_a_call() {
     let root = tempfile::tempdir().expect("a directory");
     install(root.path());

@@ -27,7 +27,7 @@ fn look(what: &str, dice: &mut Dice, all: u64, find: impl Fn(u64)) -> Duration {
 }
 
 #[test]
-#[ignore = "make show D=customers-10m; CUSTOMERS sets the size"]
+#[ignore = "make test-long PART=size; CUSTOMERS sets the size"]
 fn ten_million_customers_are_found_at_once() {
     let wanted = std::env::var("CUSTOMERS").ok();
     let wanted: u64 = wanted.map_or(10_000_000, |text| text.parse().expect("a number"));

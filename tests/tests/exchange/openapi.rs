@@ -131,7 +131,7 @@ fn certificate_passes_strict_verification() {
 }
 
 #[test]
-#[ignore = "make fuzz-api"]
+#[ignore = "make test-long PART=fuzz-api"]
 fn fuzzing_finds_no_server_error() {
     let tools = install();
     let cluster = Cluster::sample();

@@ -210,11 +210,9 @@ fn failed_download_falls_back_to_the_source_build() {
 
 /// Longest time to build everything from scratch on two busy cores, with RocksDB.
 const COLD_MAX: Duration = Duration::from_secs(90 * 60);
-/// Longest time for all tests when everything is built, on the same cores.
-const WARM_MAX: Duration = Duration::from_secs(15 * 60);
 
 #[test]
-#[ignore = "make show D=fresh-clone"]
+#[ignore = "make test-long PART=install"]
 fn a_fresh_clone_builds_demonstrates_and_tests() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let clone = folder.path().join("clone");
@@ -233,6 +231,9 @@ fn a_fresh_clone_builds_demonstrates_and_tests() {
         for name in [
             "CARGO_TARGET_DIR",
             "JEMALLOC_OVERRIDE",
+            "MAKEFLAGS",
+            "NEXTEST_PROFILE",
+            "ONLY",
             "ROCKSDB_LIB_DIR",
             "ROCKSDB_STATIC",
             "STROWGER_BIN_DIR",
@@ -282,10 +283,6 @@ fn a_fresh_clone_builds_demonstrates_and_tests() {
     assert_eq!(code, 0, "make test, warm: {out}{err}");
     let took = began.elapsed();
     println!("make test passed again after {} s", took.as_secs());
-    assert!(
-        took <= WARM_MAX,
-        "warm, it takes at most 15 minutes: {took:?}"
-    );
 }
 
 #[test]

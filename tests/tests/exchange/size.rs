@@ -41,7 +41,7 @@ const ENDLESS: u32 = 1_000_000_000;
 const WEEK: Duration = Duration::from_secs(7 * 86_400);
 
 #[test]
-#[ignore = "make show D=size-calls; MINUTES, TALKS and RATE set the size"]
+#[ignore = "make test-long PART=size; MINUTES, TALKS and RATE set the size"]
 fn a_thousand_talks_and_fifty_new_calls_a_second() {
     let (calls, rate) = (asked("TALKS", 1_000_u32), asked("RATE", 50_u32));
     let time = Duration::from_secs_f64(asked("MINUTES", 30.0_f64) * 60.0);
@@ -109,7 +109,7 @@ fn a_thousand_talks_and_fifty_new_calls_a_second() {
 /// The waits during such a rush show mostly how full the machine is. So a hundredth as many callers come at a calm pace
 /// before it and after it: their waits show whether the day has left the exchange slower.
 #[test]
-#[ignore = "make show D=size-day; AGENTS, CALLS, RATE, PHONES and REFRESH_S set the size"]
+#[ignore = "make test-long PART=size; AGENTS, CALLS, RATE, PHONES and REFRESH_S set the size"]
 fn a_day_of_500_agents_beside_50_000_phones() {
     let (agents, phones) = (asked("AGENTS", 500_u32), asked("PHONES", 50_000_u32));
     let (calls, rate) = (asked("CALLS", 200 * agents), asked("RATE", 150_u32));

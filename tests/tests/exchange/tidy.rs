@@ -362,16 +362,13 @@ fn documents_name_make_targets_that_exist() {
         .filter_map(|line| line.strip_prefix(".PHONY:"))
         .flat_map(str::split_whitespace)
         .collect();
-    for target in [
-        "build",
-        "demo",
-        "test",
-        "test-long",
-        "chaos",
-        "bench",
-        "check",
-        "show",
-    ] {
+    let listed = makefile.lines().filter(|line| line.contains(" ## "));
+    let listed = listed.filter(|line| !line.starts_with('\t')).count();
+    assert!(
+        listed <= 16 && listed + 1 == targets.len(),
+        "`make help` lists every other target, and at most 16: add an option instead"
+    );
+    for target in ["build", "demo", "test", "package", "install", "help"] {
         assert!(
             targets.contains(target),
             "the interface promises `make {target}`"
@@ -395,12 +392,12 @@ fn documents_name_make_targets_that_exist() {
 
 #[test]
 fn every_ignored_test_names_the_make_target_that_runs_it() {
-    let read = |name: &str| std::fs::read_to_string(repository().join(name)).expect(name);
-    let (makefile, demonstrations) = (read("Makefile"), read("tests/demonstrations"));
-    let parts = makefile
+    let (_, makefile) = texts(&["Makefile"]).remove(0);
+    let parts: BTreeSet<&str> = makefile
         .lines()
-        .find_map(|line| line.strip_prefix("PARTS := "));
-    let parts = words(parts.expect("the parts of test-long"));
+        .filter_map(|line| line.strip_prefix("PARTS")?.split_once(" := "))
+        .flat_map(|(_, parts)| parts.split(' '))
+        .collect();
     let mut wrong = Vec::new();
     for (path, text) in texts(&[".rs"]) {
         let lines: Vec<&str> = text.lines().map(str::trim).collect();
@@ -413,12 +410,8 @@ fn every_ignored_test_names_the_make_target_that_runs_it() {
             let test = signature.split('(').next().unwrap_or_default();
             let is_run = match command.split([' ', '=']).collect::<Vec<_>>()[..] {
                 ["make", "test-long", "PART", part] => parts.contains(part),
-                ["make", "show", "D", name] => demonstrations.lines().any(|line| {
-                    line.starts_with(&format!("{name}|")) && line.contains(&format!("{test}|"))
-                }),
                 ["make", "test"] => test == "child_node",
-                ["make", target] => makefile.contains(&format!("--ignored-by 'make {target}'")),
-                _ => false,
+                _ => makefile.contains(&format!("--ignored-by '{command}'")),
             };
             if test.is_empty() || !is_run {
                 wrong.push(format!("{path}: {} {test}", pair[0]));
@@ -449,56 +442,19 @@ fn real_process_tests_stay_within_their_cap() {
 
 #[test]
 fn every_demonstration_is_a_test() {
-    let list = std::fs::read_to_string(repository().join("tests/demonstrations"));
-    let list = list.expect("make show reads it");
-    let (mut count, files) = (0, files());
-    for line in list
-        .lines()
-        .filter(|line| !line.starts_with('#') && !line.is_empty())
-    {
-        let fields: Vec<&str> = line.split('|').collect();
-        let [name, target, filter, text] = fields[..] else {
-            panic!("not name|program|test|text: {line}")
+    let read = |name: &str| std::fs::read_to_string(repository().join(name)).expect(name);
+    let list = read("tests/demonstrations");
+    let lines: Vec<&str> = list.lines().filter(|line| !line.starts_with('#')).collect();
+    assert!((1..=12).contains(&lines.len()), "keep a dozen at most");
+    for line in lines {
+        let [_, path, _] = line.split('|').collect::<Vec<_>>()[..] else {
+            panic!("not name|test|description: {line}")
         };
-        // `make` in the place of a test program stands for a make target.
-        let (file, wanted) = match target {
-            "make" => (Some(repository().join("Makefile")), format!("\n{filter}:")),
-            _ => {
-                // `lib` stands for tests beside the code of a crate.
-                let folder = match target {
-                    "lib" => "src".to_owned(),
-                    _ => format!("tests/{target}"),
-                };
-                // A test in a module of its program stands in the program's folder, or in one beside the program.
-                let (endings, filter) = match filter.rsplit_once("::") {
-                    Some((module, test)) => {
-                        let module = module.replace("::", "/");
-                        let beside = format!("/tests/{module}/mod.rs");
-                        (vec![format!("/{folder}/{module}.rs"), beside], test)
-                    }
-                    None => (vec![format!("/{folder}.rs")], filter),
-                };
-                let ends_in = |ending: &String| {
-                    files
-                        .iter()
-                        .find(|path| path.to_string_lossy().ends_with(ending))
-                        .cloned()
-                };
-                let file = endings.iter().find_map(ends_in);
-                (file, format!("fn {filter}("))
-            }
-        };
-        let file = file.unwrap_or_else(|| panic!("{name}: there is no test program {target}"));
-        let source = std::fs::read_to_string(&file).expect("a listed file can be read");
-        assert!(
-            source.contains(&wanted),
-            "{name}: {} has no {filter}",
-            relative(&file)
-        );
-        assert!(!text.trim().is_empty(), "{name} says nothing about itself");
-        count += 1;
+        let (module, test) = path.rsplit_once("::").expect("a module and a function");
+        let file = format!("tests/tests/exchange/{}.rs", module.replace("::", "/"));
+        let is_defined = read(&file).contains(&format!("fn {test}("));
+        assert!(is_defined, "{file} has no {test}");
     }
-    assert!(count > 0, "there are demonstrations");
 }
 
 /// The texts in backticks.

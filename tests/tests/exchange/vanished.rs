@@ -143,7 +143,7 @@ fn node_that_foresees_a_death_in_vain_leaves_the_calls_alone() {
 }
 
 #[test]
-#[ignore = "make show D=pauses-200; MINUTES sets the duration"]
+#[ignore = "make test-long PART=size; MINUTES sets the duration"]
 fn busy_machines_that_pause_are_not_declared_dead() {
     let minutes = std::env::var("MINUTES").ok();
     let minutes: u64 = minutes.map_or(10, |minutes| minutes.parse().expect("a number"));

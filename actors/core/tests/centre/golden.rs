@@ -1,5 +1,5 @@
 //! The decisions of a sealed feature level never change. Its golden log holds runs from an empty state, each with the
-//! state hash that the level's release reached. `make golden` selects them from the logs of this suite.
+//! state hash that the level's release reached. `make record WHAT=golden` selects them from the logs of this suite.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -136,7 +136,7 @@ fn captured_runs(path: &Path, level: u32) -> Vec<Run> {
 }
 
 #[test]
-#[ignore = "make golden"]
+#[ignore = "make record WHAT=golden"]
 fn record_the_open_level() {
     let level = releases::sealed_level() + 1;
     let directory = std::env::var_os(log_text::CAPTURE).expect("captured logs");

@@ -1,4 +1,4 @@
-//! Replays an RTP stream through the engine on virtual time, for `make bench-audio`.
+//! Replays an RTP stream through the engine on virtual time, for `make bench SUITE=audio`.
 //!
 //! Each input line has an arrival time in milliseconds and the bytes of a packet, all in decimal. Each output line has
 //! the bytes of a packet that the listener received, or of the whole recording.

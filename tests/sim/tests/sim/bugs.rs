@@ -138,7 +138,7 @@ fn every_bug_can_still_be_put_back() {
 }
 
 #[test]
-#[ignore = "make sim-bugs"]
+#[ignore = "make test-long PART=sim-bugs"]
 fn bugs_put_back_on_purpose_are_found() {
     let base = Path::new(env!("CARGO_TARGET_TMPDIR")).join("bugs");
     let (source, target) = (base.join("source"), base.join("target"));

@@ -36,7 +36,7 @@ const DOWNTIME_MS_MAX: u64 = 10_000;
 const GROWTH_CHECK_MINUTES: usize = 30;
 
 #[test]
-#[ignore = "make soak"]
+#[ignore = "make test-long PART=soak"]
 fn an_hour_of_kills_leaves_nothing_behind() {
     let seed = asked("SEED").unwrap_or_else(any_seed);
     let minutes: usize = asked("MINUTES").unwrap_or(60);

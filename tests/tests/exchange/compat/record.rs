@@ -59,7 +59,7 @@ const SITE_FILES: [(&str, &str); 8] = [
 ];
 
 #[test]
-#[ignore = "make fixtures"]
+#[ignore = "make record WHAT=fixtures"]
 fn released_programs_write_a_fixture() {
     let format = std::env::var("FORMAT").expect("FORMAT names the fixture");
     record(&format);
