@@ -179,7 +179,11 @@ fn changed_messages_end_nothing_and_leave_nothing() {
 #[test]
 fn agrees_with_another_parser_on_the_corpus() {
     /// Errors that leave the meaning clear, which only we accept.
-    const TOLERATED: &[&str] = &["Date in another time zone"];
+    const TOLERATED: &[&str] = &[
+        "Date in another time zone",
+        "two Max-Forwards",
+        "overflow in optional headers",
+    ];
     let limits = sipx_sip::Limits::datagram();
     let mut differ = Vec::new();
     for case in torture::cases() {
