@@ -6,9 +6,26 @@
 //! drops everything that arrives there. The phone gets no answer, and its system tries again after a second
 //! (RFC 6298 §2).
 
+use nix::sys::socket::setsockopt;
+use nix::{libc, setsockopt_impl, sockopt_impl};
 use socket2::{SockFilter, SockRef};
 use std::sync::Arc;
 use tokio::net::TcpListener;
+
+sockopt_impl!(
+    MinTtl,
+    SetOnly,
+    libc::IPPROTO_IP,
+    libc::IP_MINTTL,
+    libc::c_int
+);
+sockopt_impl!(
+    MinHopLimit,
+    SetOnly,
+    libc::IPPROTO_IPV6,
+    libc::IPV6_MINHOPCOUNT,
+    libc::c_int
+);
 
 /// A service address that is not served here any more. Until this value is dropped, attempts to connect there
 /// get no answer, and no other process of this machine can serve the address.
@@ -32,8 +49,15 @@ impl VacatedListeners {
         for listener in &vacated.listeners {
             // The filter keeps nothing of any segment (BPF_RET with 0).
             let nothing = SockFilter::new(0x06, 0, 0, 0);
-            // If this fails, phones are refused for a moment.
-            let _ = SockRef::from(&**listener).attach_filter(&[nothing]);
+            if SockRef::from(&**listener)
+                .attach_filter(&[nothing])
+                .is_err()
+            {
+                // Recent kernels require CAP_NET_ADMIN for that. A minimum TTL needs no privilege, and lets only
+                // neighbours that send the maximum through. They are accepted, and reset a moment later.
+                let _ = setsockopt(listener, MinTtl, &255);
+                let _ = setsockopt(listener, MinHopLimit, &255);
+            }
         }
         vacated
     }
