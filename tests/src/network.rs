@@ -57,11 +57,9 @@ pub fn turn_at_full_load() -> File {
 /// the other.
 fn turn(name: &str) -> File {
     let path = std::env::temp_dir().join(name);
-    let file = File::options()
-        .create(true)
-        .truncate(false)
-        .write(true)
-        .open(&path)
+    // Another user may own the file, and a read-only descriptor can be locked too.
+    let file = File::open(&path)
+        .or_else(|_| File::create(&path))
         .unwrap_or_else(|error| panic!("cannot open {}: {error}", path.display()));
     file.lock().expect("a local file system has locks");
     file

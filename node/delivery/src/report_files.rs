@@ -9,7 +9,8 @@ pub const UNFINISHED: &str = ".unfinished-";
 
 /// The folder of this node for reports.
 pub fn report_dir(context: &NodeContext) -> PathBuf {
-    let data = context.gauges.data_dir().unwrap_or_else(std::env::temp_dir);
+    let data = context.gauges.data_dir();
+    let data = data.as_deref().unwrap_or(context.cluster.data_dir());
     data.join("reports")
 }
 

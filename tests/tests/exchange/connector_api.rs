@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::os::unix::fs::MetadataExt;
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 
@@ -43,7 +44,11 @@ fn example_bridge_connects_irc_users() {
     assert!(doctor(&cluster, "wrong").contains("connector:irc HTTP"));
 
     let folder = cluster.site_folder();
-    fs::write(folder.join("ngircd.conf"), NGIRCD).expect("writable");
+    // By default it switches to `nobody`, who does not exist in an ordinary user's namespace.
+    let owner = fs::metadata(&folder).expect("it exists");
+    let (user, group) = (owner.uid(), owner.gid());
+    let config = format!("{NGIRCD}[Global]\nServerUID = {user}\nServerGID = {group}\n");
+    fs::write(folder.join("ngircd.conf"), config).expect("writable");
     let _irc = Server::start(
         &folder,
         r#"ngircd -n -f "$PWD/ngircd.conf""#,
