@@ -53,7 +53,7 @@ endif
 
 build: ## Build optimised binaries in target/release
 	@[ -n "$(TUNED)" ] || [ -e "$(RELEASE)/strowgerd" ] || \
-	    echo "compiling the programs for the first time (an hour or more on two cores)" >&2
+	    echo "compiling the programs for the first time (about 45 minutes on two cores, with RocksDB)" >&2
 	$(BUILD)
 
 PREFIX ?= $(if $(filter 0,$(shell id -u)),/usr/local,$(HOME)/.local)

@@ -36,12 +36,12 @@ trap 'rm -rf "$counts"' EXIT
 rm -f "$tuned"
 touch "$tuned.begun"
 
-say "compiling a daemon that counts (20 to 30 minutes on two cores)"
+say "compiling a daemon that counts (the first of two release builds)"
 compile -Cprofile-generate --bin strowgerd
 say "rehearsing (a minute)"
 LLVM_PROFILE_FILE=$counts/%p.profraw packaging/build/rehearse.sh "$target/release/strowgerd"
 # A node that was killed leaves an empty file.
 find "$counts" -name '*.profraw' -size +0 -exec "$merger" merge -o "$profile" {} +
-say "compiling the programs with those counts (15 to 20 minutes)"
+say "compiling the programs with those counts"
 compile "-Cprofile-use=$profile"
 mv "$tuned.begun" "$tuned"
